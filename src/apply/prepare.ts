@@ -7,12 +7,12 @@ import { nameList } from '../model/name-list.ts';
 import { counted } from '../model/quantities.ts';
 import {
   type Asking,
+  compressionImpacts,
   deletionImpacts,
   moveImpacts,
   queueDeletionImpacts,
   topicSettingImpacts,
 } from '../operations/assess-impact.ts';
-import { impactsOfCompression } from '../operations/compression-impact.ts';
 import type { Impact } from '../operations/impact.ts';
 import {
   impactsOfAddingPartitions,
@@ -80,7 +80,9 @@ async function assess(asking: Asking, step: Step, state: ClusterState): Promise<
   switch (step.action) {
     case 'create-topic':
       await validate();
-      return textsOf(impactsOfCompression(name, Object.fromEntries(step.topic.configs)));
+      return textsOf(
+        await compressionImpacts(asking, name, Object.fromEntries(step.topic.configs)),
+      );
     case 'configure-topic':
       if (!topics.has(name)) return await validateAsNew({ configs: step.set });
       await validate();

@@ -16,6 +16,7 @@ import { UNDELETE_LEVEL } from '../model/features.ts';
 import { isHiddenName } from '../model/hidden-name.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { nodesText } from '../model/problems.ts';
+import { COMPRESSION_TYPE } from '../model/topic-compression.ts';
 import { impactsOfCompression } from './compression-impact.ts';
 import {
   endsWaits,
@@ -71,10 +72,23 @@ export const topicSettingImpacts = async (
   topic: string,
   wanted: Wanted,
 ): Promise<Impact[]> => [
-  ...impactsOfCompression(topic, wanted.set),
+  ...(await compressionImpacts(asking, topic, wanted.set)),
   ...(await tierImpacts(asking, topic, wanted)),
   ...(await watchedImpacts(asking, topic, wanted)),
 ];
+
+export async function compressionImpacts(
+  asking: Asking,
+  topic: string,
+  set: Wanted['set'] = {},
+): Promise<Impact[]> {
+  const cluster =
+    COMPRESSION_TYPE in set
+      ? await orNothing(asking.admin.capabilities(limitsOf(asking)))
+      : undefined;
+  // A broker that names no version is older than compression.
+  return impactsOfCompression(topic, set, cluster && (cluster.metadataVersions?.level ?? 0));
+}
 
 /** The impacts of changing `remote.storage.enable`, in a topic that exists. */
 export const tierImpacts = (asking: Asking, topic: string, wanted: Wanted): Promise<Impact[]> =>

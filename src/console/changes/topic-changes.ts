@@ -5,13 +5,13 @@ import type { DeletedTopicListing, Dependants } from '../../client/api/admin-top
 import { partitionName } from '../../model/ids.ts';
 import { counted, sizeText } from '../../model/quantities.ts';
 import {
+  compressionImpacts,
   deletionImpacts,
   isNeverKept,
   protectedOf,
   topicSettingImpacts,
   whyNoneIsKept,
 } from '../../operations/assess-impact.ts';
-import { impactsOfCompression } from '../../operations/compression-impact.ts';
 import { impactsOfUndeleting } from '../../operations/impact.ts';
 import type { TopicChange } from '../api.ts';
 import { list, partition, partitionsOf, text, topic, whole } from '../inputs.ts';
@@ -51,14 +51,14 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
       replicationFactor: v.optional(replicationFactor),
       settings: pairs,
     },
-    async ({ topic, partitions = 0, replicationFactor = 0, settings }, { admin }) => {
+    async ({ topic, partitions = 0, replicationFactor = 0, settings }, { admin, asking }) => {
       const configs = Object.fromEntries(settings);
       const spec = { name: topic, partitionCount: partitions, replicationFactor, configs };
       const made = await admin.createTopic(spec, DRY_RUN);
       return {
         summary: `Creates ${topic} with ${counted(made.partitionCount, 'partition')} and ${counted(made.replicationFactor, 'replica')} of each.`,
         table: [['Setting', 'Value'], ...Object.entries(configs)],
-        ...warningsOf(impactsOfCompression(topic, configs), topic),
+        ...warningsOf(await compressionImpacts(asking, topic, configs), topic),
         async apply() {
           await admin.createTopic(spec);
           return `Created ${topic}.`;

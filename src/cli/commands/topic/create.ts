@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import type { Admin, CreatedTopic } from '../../../client/main.ts';
-import { tierImpacts } from '../../../operations/assess-impact.ts';
-import { impactsOfCompression } from '../../../operations/compression-impact.ts';
+import { compressionImpacts, tierImpacts } from '../../../operations/assess-impact.ts';
 import { addAdminOptions, type OptionsOf } from '../../arguments/declare.ts';
 import { addKeyValue, wholeNumber } from '../../arguments/option-values.ts';
 import type { KeyIndex } from '../../cluster/keyed-topics.ts';
@@ -71,9 +70,13 @@ async function warnOfSettings(
   { config }: CreateOptions,
   context: CommandContext,
 ): Promise<void> {
-  const impacts = await tierImpacts(askingOf(admin, context), name, { set: config });
+  const asking = askingOf(admin, context);
+  const impacts = await tierImpacts(asking, name, { set: config });
   await warnOfImpact(
-    [...impactsOfCompression(name, config), ...impacts.filter(({ deletes }) => !deletes)],
+    [
+      ...(await compressionImpacts(asking, name, config)),
+      ...impacts.filter(({ deletes }) => !deletes),
+    ],
     { yes: true },
     context,
   );

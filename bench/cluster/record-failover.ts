@@ -35,7 +35,8 @@ export async function recordFailover(
   await client.admin().createTopic({ name: TOPIC, partitionCount: PARTITIONS });
   const load = new RecordLoad(client.producer({ value: 'string', lingerMs: 0 }));
   load.begin();
-  const kinds = ['kill', 'freeze', ...(canCut ? ['cut'] : []), 'restart', 'outage'];
+  // A freeze lengthens the node's session timeout, so a restart must follow before the next cut.
+  const kinds = ['kill', ...(canCut ? ['cut'] : []), 'freeze', 'restart', 'outage'];
   const times = new Map<string, number[]>();
   for (let round = 0; round < rounds * kinds.length; round++) {
     await untilInSync(client, nodes.ids.length);

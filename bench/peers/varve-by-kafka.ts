@@ -30,7 +30,9 @@ export class VarveByKafka extends Varve {
    */
   override startServer(start: ServerStart): Child {
     const durability = start.mode === 'no-fsync' ? ['log.durability=replicated'] : [];
-    return super.startServer({ ...start, settings: [...start.settings, ...durability] });
+    // Kafka's default, which the load of `startup` relies on.
+    const settings = [...start.settings, ...durability, 'auto.create.topics.enable=true'];
+    return super.startServer({ ...start, settings });
   }
 
   override startLoad(job: LoadJob, deadlineMs: number): Child {

@@ -25,12 +25,14 @@ function medians(outcomes: readonly Outcome[]): Outcome {
     all.flatMap(({ metrics }) => metrics),
     ({ name }) => name,
   );
+  // A rate of the curve that only the fastest round has reached would flatter the system.
+  const common = [...byName.values()].filter((same) => 2 * same.length >= all.length);
   return {
     ...first,
     rounds: outcomes.length,
     load: [first.load[0], outcomes.at(-1)!.load[1]],
     measurement: {
-      metrics: [...byName.values()].map((same) => ({
+      metrics: common.map((same) => ({
         ...same[0]!,
         value: median(same.map(({ value }) => value)),
       })),

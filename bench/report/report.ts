@@ -26,7 +26,7 @@ export function renderReport(rows: readonly Row[]): Map<string, string> {
   for (const group of groups) {
     const measured = scenarios
       .filter((scenario) => scenario.group === group)
-      .map((scenario) => ({ scenario, rows: newestOf(scenario, rows) }))
+      .map((scenario) => ({ scenario, rows: ofMostRuns(newestOf(scenario, rows)) }))
       .filter((one) => one.rows.length > 0);
     if (measured.length === 0) continue;
     const chart =
@@ -61,6 +61,14 @@ function newestOf({ name }: Scenario, rows: readonly Row[]): Row[] {
     ({ commit, machine }) => commit === newest!.commit && machine === newest!.machine,
   );
 }
+
+/** A rate of the curve that only the fastest run has reached would flatter its system. */
+const ofMostRuns = (rows: readonly Row[]): Row[] =>
+  [...Map.groupBy(rows, ({ system, mode }) => `${system} ${mode}`).values()].flatMap((own) =>
+    [...Map.groupBy(own, ({ metric }) => metric).values()]
+      .filter((same) => 2 * runsIn(same) >= runsIn(own))
+      .flat(),
+  );
 
 /** Each round counts as a run. */
 const runsIn = (rows: readonly Row[]): number =>

@@ -23,3 +23,11 @@ test('rounds alternate their order, and give each system its median without its 
     { system: 'nats', rounds: 2, measurement: { metrics: [{ value: 7 }], seconds: 4 } },
   ]);
 });
+
+test('a figure that only one of three rounds has is left out', async () => {
+  const names = [['low', 'middle', 'high'], ['low', 'middle'], ['low']];
+  const [outcome] = await inRounds(['varve'], 3, async () => [
+    { load: [], measurement: { metrics: names.shift().map((name) => ({ name, value: 1 })) } },
+  ]);
+  expect(outcome.measurement.metrics.map(({ name }) => name)).toEqual(['low', 'middle']);
+});

@@ -51,6 +51,19 @@ test('chart and table have the median of the runs of a commit', () => {
   expect(renderReport(runs).get('summary.md')).toContain('| 444 |');
 });
 
+test('a rate that only one of three runs has reached is left out', () => {
+  const runs = [[100, 300, 1000], [100, 300], [100]].flatMap((rates, run) =>
+    rates.map((rate) =>
+      row({ scenario: 'curve-1', mode: 'default', metric: `p50_at_${rate}`, time: `${run}` }),
+    ),
+  );
+  expect(
+    renderReport(runs)
+      .get('summary.md')
+      .match(/p50 at \d+/g),
+  ).toEqual(['p50 at 100', 'p50 at 300']);
+});
+
 test('rounds count as runs', () => {
   expect(renderReport([row({ rounds: 3 })]).get('summary.md')).toContain('up to 3 runs');
 });

@@ -18,6 +18,9 @@ export async function inRounds<Planned>(
   );
 }
 
+/** A rate of the curve that only the fastest run has reached would flatter its system. */
+export const hasEnoughRuns = (runs: number, allRuns: number): boolean => 2 * runs >= allRuns;
+
 function medians(outcomes: readonly Outcome[]): Outcome {
   const first = outcomes[0]!;
   const all = outcomes.map(({ measurement }) => measurement);
@@ -25,8 +28,7 @@ function medians(outcomes: readonly Outcome[]): Outcome {
     all.flatMap(({ metrics }) => metrics),
     ({ name }) => name,
   );
-  // A rate of the curve that only the fastest round has reached would flatter the system.
-  const common = [...byName.values()].filter((same) => 2 * same.length >= all.length);
+  const common = [...byName.values()].filter((same) => hasEnoughRuns(same.length, all.length));
   return {
     ...first,
     rounds: outcomes.length,

@@ -1,5 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { hasEnoughRuns } from '../rounds.ts';
 import type { Row } from '../rows.ts';
 import type { Mode, Scenario, ServiceScenario, SystemName } from '../scenario.ts';
 import { groups, scenarios } from '../scenarios.ts';
@@ -62,11 +63,10 @@ function newestOf({ name }: Scenario, rows: readonly Row[]): Row[] {
   );
 }
 
-/** A rate of the curve that only the fastest run has reached would flatter its system. */
 const ofMostRuns = (rows: readonly Row[]): Row[] =>
   [...Map.groupBy(rows, ({ system, mode }) => `${system} ${mode}`).values()].flatMap((own) =>
     [...Map.groupBy(own, ({ metric }) => metric).values()]
-      .filter((same) => 2 * runsIn(same) >= runsIn(own))
+      .filter((same) => hasEnoughRuns(runsIn(same), runsIn(own)))
       .flat(),
   );
 

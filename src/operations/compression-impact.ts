@@ -9,7 +9,7 @@ import type { Impact } from './impact.ts';
  */
 export function impactsOfCompression(
   topic: string,
-  set: Readonly<Record<string, string>> = {},
+  set: Readonly<Record<string, string>>,
   metadataVersion: number = COMPRESSION_LEVEL,
 ): Impact[] {
   const codec = set[COMPRESSION_TYPE]?.trim() ?? 'producer';

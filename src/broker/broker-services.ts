@@ -20,6 +20,7 @@ import type { LoginConfig } from '../login/login-config.ts';
 import { Logins } from '../login/logins.ts';
 import { activeStandby, GROUPS_TOPIC, topicByName } from '../metadata/image.ts';
 import type { BrokerEpoch, NodeId } from '../model/ids.ts';
+import type { StateBudget } from '../model/state-budget.ts';
 import type { LogEndRequest } from '../replication/log-ends.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
 import { ReplicaManager } from '../replication/replica-manager.ts';
@@ -82,6 +83,7 @@ export interface BrokerDeps extends Pick<TierDeps, 'tierConfig' | 'remoteStore'>
   readonly metadata: Pick<MetadataReplica, 'image' | 'onImage' | 'reached' | 'leaderId'>;
   readonly events: EventLog;
   readonly logs: LogDirectory;
+  readonly stateBudget: StateBudget;
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly background: Background;

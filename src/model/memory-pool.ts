@@ -45,9 +45,13 @@ export class MemoryPool<Holder> {
 
   /** The bytes of one owner, or of all. */
   usedBytes(owner: MemoryOwner = []): number {
-    let account: Account<Holder> | undefined = this.#root;
-    for (const name of owner) account = account?.children.get(name);
-    return account?.bytes ?? 0;
+    return this.#accountOf(owner)?.bytes ?? 0;
+  }
+
+  /** The bytes of each owner directly below this one. */
+  bytesBelow(owner: MemoryOwner): Map<string, number> {
+    const children = this.#accountOf(owner)?.children.values();
+    return new Map(children?.map(({ name, bytes }) => [name, bytes]));
   }
 
   /** Undefined if it has no reservation. */
@@ -70,6 +74,14 @@ export class MemoryPool<Holder> {
     this.#accounts.set(holder, account);
   }
 
+  /** Changes a reservation that exists. It keeps its owner and its age. */
+  resize(holder: Holder, bytes: number): void {
+    let account = this.#accounts.get(holder);
+    const growth = bytes - (account?.holders.get(holder) ?? 0);
+    account?.holders.set(holder, bytes);
+    for (; account !== undefined; account = account.parent) account.bytes += growth;
+  }
+
   release(holder: Holder): void {
     let account = this.#accounts.get(holder);
     const bytes = account?.holders.get(holder) ?? 0;
@@ -85,6 +97,12 @@ export class MemoryPool<Holder> {
   /** All holders: those of the largest owner first, and of one owner the oldest first. */
   evictionOrder(): IteratorObject<Holder, void> {
     return holdersOf(this.#root);
+  }
+
+  #accountOf(owner: MemoryOwner): Account<Holder> | undefined {
+    let account: Account<Holder> | undefined = this.#root;
+    for (const name of owner) account = account?.children.get(name);
+    return account;
   }
 }
 

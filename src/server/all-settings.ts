@@ -14,10 +14,12 @@ import { loginSettings } from '../login/login-config.ts';
 import { quorumSettings } from '../quorum/quorum-config.ts';
 import { tierSettings } from '../tier/tier-config.ts';
 import { serverSettings } from './server-config.ts';
+import { stateSettings } from './state-config.ts';
 
 /** Every setting of a node, by the module that declares it. */
 export const allSettings: { readonly [module: string]: AnySettingGroup } = {
   server: serverSettings,
+  state: stateSettings,
   grpc: grpcSettings,
   gateway: gatewaySettings,
   'HTTP API': httpApiSettings,

@@ -10,7 +10,8 @@ import type { Logger } from '../telemetry/logger.ts';
 import { pinoLogger } from '../telemetry/pino-logger.ts';
 import { PrometheusMetrics } from '../telemetry/prometheus-metrics.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
-import { fitMemory } from './memory-limit.ts';
+import { fitMemory, fitState } from './memory-limit.ts';
+import { processMemory } from './process-memory.ts';
 import { Server } from './server.ts';
 import { openFileLimit, writersWithin } from './storage/open-files.ts';
 
@@ -77,10 +78,12 @@ export async function startServer(options: StartServerOptions): Promise<RunningS
   const given = isMap(options.settings)
     ? options.settings
     : new Map(Object.entries(options.settings ?? {}));
+  const memory = await processMemory();
+  const fitted = fitState(fitMemory(given, memory.realBytes, logger), memory);
   const server = await Server.start(
     {
       dataDir: resolve(options.dataDir),
-      settings: await fitOpenFiles(fitMemory(given, process.constrainedMemory(), logger), logger),
+      settings: await fitOpenFiles(fitted, logger),
       ioThreads: ioThreads(),
       ...(options.signal === undefined ? {} : { signal: options.signal }),
     },

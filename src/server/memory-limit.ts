@@ -7,6 +7,8 @@ import { kafkaSettings } from '../kafka/kafka-config.ts';
 import { logSettings } from '../log/log-config.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { tierSettings } from '../tier/tier-config.ts';
+import type { ProcessMemory } from './process-memory.ts';
+import { stateSettings } from './state-config.ts';
 
 const MIB = 1024 ** 2;
 /** The defaults are made for a node with this much. */
@@ -14,6 +16,12 @@ const USUAL_BYTES = 2048 * MIB;
 /** For the code, the heap, and buffers that wait for the garbage collector. */
 const BASE_BYTES = 256 * MIB;
 const MIN_SHARE = 1 / 16;
+/** The heap of a node without state. */
+const BASE_HEAP_BYTES = 40 * MIB;
+/** Of the remaining heap. Requests, growing maps and the garbage collector need the rest. */
+const STATE_HEAP_SHARE = 0.7;
+const STATE_OFF_HEAP_SHARE = 1 / 8;
+const MIN_STATE_MIB = 8;
 
 /** A request that is larger than one of these would be refused for ever. */
 const ON_WRITE_PATH = [brokerSettings.requestMemoryBytes, logSettings.unwrittenMaxBytes];
@@ -67,4 +75,17 @@ export function fitMemory(given: GivenSettings, limitBytes: number, logger: Logg
     );
   }
   return fitted;
+}
+
+/** Derives the budget for state from the memory of the process. Explicit settings stay. */
+export function fitState(given: GivenSettings, memory: ProcessMemory): GivenSettings {
+  const derived = (bytes: number) => ({
+    text: `${Math.max(MIN_STATE_MIB, Math.floor(bytes / MIB)) * MIB}`,
+    origin: 'the memory limit',
+  });
+  return new Map([
+    [stateSettings.heapBytes.key, derived(STATE_HEAP_SHARE * (memory.heapBytes - BASE_HEAP_BYTES))],
+    [stateSettings.offHeapBytes.key, derived(STATE_OFF_HEAP_SHARE * memory.realBytes)],
+    ...given,
+  ]);
 }

@@ -331,6 +331,7 @@ export class Server {
         metadata: replica,
         events: metadata.events,
         logs,
+        stateBudget: this.#data.stateBudget,
         logger,
         metrics,
         accessConfig: access.accessConfig,

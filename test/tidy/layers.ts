@@ -101,7 +101,15 @@ export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
   ['object-store', ['node:fs/promises', 'node:module', 'node:querystring']],
   [
     'server',
-    ['node:fs/promises', 'node:http', 'node:module', 'node:net', 'node:os', 'node:process'],
+    [
+      'node:fs/promises',
+      'node:http',
+      'node:module',
+      'node:net',
+      'node:os',
+      'node:process',
+      'node:v8',
+    ],
   ],
   [
     'cli',

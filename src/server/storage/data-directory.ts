@@ -16,12 +16,14 @@ import type { BrokerImage } from '../../metadata/image.ts';
 import { decodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
 import { REPLACE_OR_RESTORE } from '../../model/damage-advice.ts';
 import type { BrokerEpoch, NodeId } from '../../model/ids.ts';
+import type { StateBudget } from '../../model/state-budget.ts';
 import { type MetadataMachine, MetadataQuorum, NO_PEERS } from '../../quorum/metadata-quorum.ts';
 import { quorumSettings } from '../../quorum/quorum-config.ts';
 import { isRecoveredFrom } from '../../quorum/recovered-cluster-id.ts';
 import { DamagedMetadataError } from '../../quorum/storage/damaged-metadata-error.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
+import { stateBudgetOf } from '../state-config.ts';
 import { checkRefused, refuseOlderCopy } from './older-copy.ts';
 
 export interface DataDirectoryOptions {
@@ -49,6 +51,8 @@ export class DataDirectory {
   readonly quorum: MetadataQuorum;
   /** Whether the file system ignores the case of names. */
   readonly ignoresCase: boolean;
+  /** For all state of the node, which begins with that of its logs. */
+  readonly stateBudget: StateBudget;
   readonly #options: DataDirectoryOptions;
   readonly #env: Env;
   readonly #logger: Logger;
@@ -63,6 +67,7 @@ export class DataDirectory {
   ) {
     this.#options = options;
     this.#env = env;
+    this.stateBudget = stateBudgetOf(options.settings, env.timers);
     this.#logger = logger;
     this.#identity = opened.identity;
     this.quorum = opened.quorum;

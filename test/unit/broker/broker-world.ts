@@ -109,6 +109,7 @@ export class BrokerWorld {
       quorum: new QuorumAdmin(NODE, quorum, env.timers),
       ...env,
       logs: this.logs,
+      stateBudget: this.data.stateBudget,
       logger,
       metrics: noMetrics,
       background,

@@ -1,0 +1,52 @@
+import { readFile } from 'node:fs/promises';
+import { totalmem } from 'node:os';
+import { getHeapStatistics } from 'node:v8';
+
+export interface ProcessMemory {
+  /** The least of the machine's memory and the limits of all cgroups above the process. */
+  readonly realBytes: number;
+  /** What lasting objects may take. */
+  readonly heapBytes: number;
+}
+
+/** Gives an empty text for a file that is missing. */
+type ReadText = (path: string) => Promise<string>;
+
+export async function processMemory(): Promise<ProcessMemory> {
+  const realBytes = Math.min(
+    totalmem(),
+    process.constrainedMemory() || Infinity,
+    await cgroupLimit((path) => readFile(path, 'utf8').catch(() => '')),
+  );
+  const flags = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' ');
+  return {
+    realBytes,
+    heapBytes: usableHeap(realBytes, getHeapStatistics().heap_size_limit, flags),
+  };
+}
+
+/** Node.js reads only the process's own cgroup, but a pod or a systemd slice limits a parent. */
+export async function cgroupLimit(read: ReadText): Promise<number> {
+  const groups = await read('/proc/self/cgroup');
+  const v1 = /^\d+:(?:\w+,)*memory(?:,\w+)*:(.*)$/m.exec(groups)?.[1];
+  const names = (v1 ?? /^0::(.*)$/m.exec(groups)?.[1] ?? '').split('/').filter(Boolean);
+  const root = v1 === undefined ? '/sys/fs/cgroup' : '/sys/fs/cgroup/memory';
+  const files = v1 === undefined ? ['memory.max', 'memory.high'] : ['memory.limit_in_bytes'];
+  const paths = Array.from({ length: names.length + 1 }, (_, depth) =>
+    files.map((file) => [root, ...names.slice(0, depth), file].join('/')),
+  );
+  const texts = await Promise.all(paths.flat().map((path) => read(path)));
+  return Math.min(...texts.map((text) => Number(text) || Infinity));
+}
+
+/**
+ * V8's limit includes the young generation, which is much of a heap that a flag has made small.
+ * Without a flag V8 takes half of the memory that it sees.
+ */
+export function usableHeap(realBytes: number, v8LimitBytes: number, flags: string): number {
+  const mib = Number([...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1]);
+  return Math.min(
+    v8LimitBytes,
+    mib > 0 ? Math.min(mib * 1024 ** 2, 0.75 * realBytes) : realBytes / 2,
+  );
+}

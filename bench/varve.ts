@@ -108,8 +108,12 @@ export class Varve implements System, Driver {
   }
 
   startLoad(job: LoadJob, deadlineMs: number): Child {
-    const script = pathToFileURL(join(this.#root, 'bench/load/main.ts'));
-    return this.#workspace.startScript(script, job, deadlineMs);
+    return this.#workspace.startScript(this.script('load/main.ts'), job, deadlineMs);
+  }
+
+  /** The copy of a file of `bench/` that imports this version's client. */
+  script(path: string): URL {
+    return pathToFileURL(join(this.#root, 'bench', path));
   }
 
   async #embedded({ brokers }: EmbeddedScenario): Promise<Measurement> {

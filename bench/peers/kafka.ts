@@ -23,6 +23,7 @@ export class Kafka implements System, Driver {
   readonly measures: Measures;
   readonly #workspace: Workspace;
   readonly #load: KafkaLoad;
+  readonly #properties: string[] = [];
   #jvm: KafkaJvm | undefined;
 
   constructor(
@@ -34,6 +35,12 @@ export class Kafka implements System, Driver {
     this.#workspace = workspace;
     this.#load = load;
     this.measures = brokerMeasures(workspace, () => this);
+  }
+
+  /** Adds a line to the settings of its servers. */
+  withProperty(line: string): this {
+    this.#properties.push(line);
+    return this;
   }
 
   async prepare(): Promise<void> {
@@ -71,6 +78,7 @@ export class Kafka implements System, Driver {
       // The most that Kafka allows, and as many as a partition of Varve hands out.
       'group.share.partition.max.record.locks=10000',
       'group.share.max.partition.max.record.locks=10000',
+      ...this.#properties,
       '',
     ];
     writeFileSync(file, lines.join('\n'));

@@ -223,3 +223,17 @@ test('a record that ends where its one header should begin is corrupt', () => {
   expect(walk(claiming(0))).toBe(1);
   expect(() => walk(claiming(1))).toThrow(CorruptError);
 });
+
+test.for([
+  { name: 'a usual record', body: [NULL, 2 * 8, ...Array(8).fill(7), 0] },
+  { name: 'one with a header', body: [NULL, NULL, 2, 2, 97, NULL] },
+])('$name cannot end in the bytes behind its batch', ({ body }) => {
+  const whole = record(0, ...body);
+  const within = (length: number): BatchView => {
+    const { bytes } = batchOf(whole.slice(0, length), { recordCount: 1 });
+    return new BatchView(Uint8Array.of(9, ...bytes, ...whole.slice(length), 0, 0), 1);
+  };
+  expect([within(whole.length).isCrcValid(), walk(within(whole.length))]).toEqual([true, 1]);
+  for (const length of whole.keys())
+    expect(() => new RecordCursor(within(length), OPTIONS).advance()).toThrow(CorruptError);
+});

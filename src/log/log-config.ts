@@ -134,7 +134,7 @@ export const logSettings: SettingGroup<LogConfig> = {
     key: 'log.producer.ids.max',
     default: 100_000,
     min: 1,
-    doc: 'How many idempotent producers a partition remembers. A new one takes the place of the one that was idle longest; while all have appended within 10 minutes, it is answered BROKER_OVERLOADED.',
+    doc: 'A partition with more idempotent producers than this forgets those that were idle longest, but none that has appended within 10 minutes. Only a lack of memory (state.heap.bytes) refuses new producers.',
   }),
   producerSnapshotBytes: setting.bytes({
     key: 'log.producer.snapshot.bytes',

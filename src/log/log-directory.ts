@@ -11,6 +11,7 @@ import {
   type TopicId,
   type TopicPartition,
 } from '../model/ids.ts';
+import type { StateBudget } from '../model/state-budget.ts';
 import { type Metrics, readGauge } from '../telemetry/metrics.ts';
 import { timedFile } from '../telemetry/timed-file.ts';
 import { LogCleaner } from './compaction/log-cleaner.ts';
@@ -62,6 +63,7 @@ export interface LogDirectoryPorts {
   readonly random: Random;
   readonly files: FileSystem;
   readonly metrics: Metrics;
+  readonly budget: StateBudget;
 }
 
 /** The owner of a log directory. It knows the topics, and is told of failures. */
@@ -79,6 +81,8 @@ export interface LogDirectoryOwner extends LoaderOwner {
  * never yields by itself.
  */
 const RETENTION_LOGS_PER_TURN = 1_000;
+/** It also yields before a log with more producers than this. */
+const MANY_PRODUCERS = 100;
 /** How many logs save their indexes at a time before the checkpoints are written. */
 const PREPARE_LIMIT = 2;
 /** How many logs are closed at a time. Concurrent fsyncs cost little more than one. */
@@ -184,6 +188,7 @@ export class LogDirectory {
     this.probe = new DiskProbe(path, { files: ports.files, clock, reporter, space });
     this.#shared = {
       config,
+      budget: ports.budget,
       space,
       removeDamagedCopy: (topicId, partition) =>
         this.#retired.removeDamaged(
@@ -655,7 +660,7 @@ export class LogDirectory {
   async #applyRetention(nowMs: number | null): Promise<boolean> {
     try {
       for (const [at, log] of this.liveLogs().entries()) {
-        if ((at + 1) % RETENTION_LOGS_PER_TURN === 0) {
+        if ((at + 1) % RETENTION_LOGS_PER_TURN === 0 || log.producers.size > MANY_PRODUCERS) {
           await nextTurn(this.#ports.timers);
         }
         // The directory may have been closed meanwhile. A deleted log ignores the call.

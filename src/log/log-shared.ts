@@ -1,5 +1,6 @@
 import type { Clock, FileSystem, Random, Timers } from '../env/ports.ts';
 import type { TopicId } from '../model/ids.ts';
+import type { StateBudget } from '../model/state-budget.ts';
 import type { DiskHealth } from './disk/disk-health.ts';
 import type { DiskSpace } from './disk/disk-space.ts';
 import type { StallWatch } from './disk/stall-watch.ts';
@@ -25,6 +26,7 @@ export interface Checkpointable {
 /** The dependencies that all logs of a data directory share. */
 export interface LogShared {
   readonly config: LogConfig;
+  readonly budget: StateBudget;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;

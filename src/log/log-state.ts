@@ -75,7 +75,7 @@ export class LogState {
   generation = 0;
   /** The end of the log is being truncated, and the files do not match the segments yet. */
   isTruncating = false;
-  /** Bytes appended since the last snapshot of the derived state. */
+  /** Bytes appended since the last snapshot of the derived state; infinite to force one. */
   bytesSinceSnapshot = 0;
   /** The files are closed. Another log may use their names by now. */
   isReleased = false;
@@ -230,9 +230,19 @@ export class LogState {
 export const newDerived = (
   identity: LogIdentity,
   topicConfig: TopicLogConfig,
-  { config, files, timers, random, reporter }: LogShared,
+  { config, budget, clock, files, timers, random, reporter }: LogShared,
 ): DerivedStates =>
-  new DerivedStates({ ...identity, topicConfig, config, files, timers, random, reporter });
+  new DerivedStates({
+    ...identity,
+    topicConfig,
+    config,
+    budget,
+    clock,
+    files,
+    timers,
+    random,
+    reporter,
+  });
 
 /** A log without any records. */
 export const emptyLog = (derived: DerivedStates): RecoveredLog => ({

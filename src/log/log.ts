@@ -27,7 +27,12 @@ import {
 } from './compaction/dirty-part.ts';
 import { DerivedKeys } from './derived/keys/derived-keys.ts';
 import type { KeyIndex } from './derived/keys/key-index.ts';
-import type { ProducerState } from './derived/producers/producer-states.ts';
+import { DerivedProducers } from './derived/producers/derived-producers.ts';
+import type {
+  KnownProducer,
+  ProducerBounds,
+  ProducerTable,
+} from './derived/producers/producer-table.ts';
 import type { OpenTransaction } from './derived/producers/transaction-index.ts';
 import { BadSectorError } from './disk/bad-sectors.ts';
 import { LogCorruptError, StorageError } from './disk/disk-health.ts';
@@ -164,12 +169,25 @@ export class Log {
   }
 
   /** The idempotent producers that the log remembers. */
-  get producers(): Iterable<ProducerState> {
-    return this.#state.producers.all();
+  get producers(): Pick<
+    ProducerTable,
+    typeof Symbol.iterator | 'size' | 'note' | keyof ProducerBounds
+  > {
+    return this.#state.producers.table;
   }
 
-  producer(id: ProducerId): ProducerState | undefined {
-    return this.#state.producers.get(id);
+  producer(id: ProducerId): KnownProducer | undefined {
+    return this.#state.producers.table.get(id);
+  }
+
+  hasProducer(id: ProducerId): boolean {
+    return this.#state.producers.table.entry(id) !== undefined;
+  }
+
+  /** Takes in the `retryHorizon` of the leader, whose log this one agrees with. */
+  learnRetryHorizon(horizon: number): void {
+    const { derived, logEndOffset, isTruncating } = this.#state;
+    if (!isTruncating) derived.get(DerivedProducers).learnHorizon(horizon, logEndOffset);
   }
 
   /** Batches before this offset were stored without a check of the times in their headers. */
@@ -475,6 +493,7 @@ export class Log {
   async applyRetention(nowMs: number | null, highWatermark: Offset): Promise<void> {
     if (this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null) return;
     if (nowMs !== null) this.#state.derived.expire(nowMs);
+    if (this.#state.derived.wantsSnapshot) this.writer.snapshotSoon();
     if (this.isEvicted(this.logStartOffset)) this.#shared.remote.checkRetention(this, nowMs);
     await this.writer.run(async () => {
       const before = await this.#trimmer.expiredBefore(this.#state.config, nowMs, highWatermark);
@@ -551,6 +570,8 @@ export class Log {
     const isOut = this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null || this.isDamaged;
     const { config } = this.#state;
     if (isOut || !(isCompacted(config) || config.keyIndex === 'events')) return null;
+    // Other replicas may need the headers of the batches whose producers this one has shed.
+    if (nowMs < this.producers.incompleteUntilMs) return null;
     if (isActiveSegmentDue(this.#state, this.#state.config, nowMs)) {
       this.roll();
       // A segment is compacted only once it is flushed, and a test's skip gives only one pass.
@@ -661,7 +682,8 @@ export class Log {
       await this.writer.drain();
       await state.derived.stop();
       await change();
-      if (!this.#isClosed) state.derived.start(this);
+      if (this.#isClosed) await state.derived.stop();
+      else state.derived.start(this);
       await this.writer.flushDurably();
       this.#state.isTruncating = false;
     });

@@ -117,6 +117,7 @@ export class FollowedPartition {
       }
       this.#unflushed.push({ endOffset: partition.log.logEndOffset, bytes: bytes.length });
     }
+    partition.log.learnRetryHorizon(push.retryHorizon);
     this.#learnBounds(push);
     this.failures = 0;
     return 'goes on';

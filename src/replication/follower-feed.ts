@@ -419,11 +419,21 @@ const NOTHING = {
   errorCode: 0,
   hasClaimedTimes: false,
   markerOffset: 0 as Offset,
+  retryHorizon: 0,
 } as const;
 
 function pushOf(session: Session, records: readonly Uint8Array[]): ReplicaPush {
   session.hasStaleOffsets = false;
   const { highWatermark, logStartOffset } = session.partition.offsets;
   const { markerOffset } = session.partition.leader ?? NOTHING;
-  return { ...NOTHING, session: session.id, highWatermark, logStartOffset, records, markerOffset };
+  const { retryHorizon } = session.partition.log.producers;
+  return {
+    ...NOTHING,
+    session: session.id,
+    highWatermark,
+    logStartOffset,
+    records,
+    markerOffset,
+    retryHorizon,
+  };
 }

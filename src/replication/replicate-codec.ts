@@ -307,6 +307,7 @@ function writeResponse(
     }
     writer.boolField(7, push.hasClaimedTimes);
     writer.integerField(8, push.markerOffset);
+    writer.integerField(9, push.retryHorizon);
   }
   writer.integerField(2, round);
   return writer;
@@ -320,7 +321,8 @@ const pushSize = (push: ReplicaPush): number =>
   integerFieldSize(push.errorCode) +
   (push.divergence === undefined ? 0 : messageFieldSize(divergenceSize(push.divergence))) +
   boolFieldSize(push.hasClaimedTimes) +
-  integerFieldSize(push.markerOffset);
+  integerFieldSize(push.markerOffset) +
+  integerFieldSize(push.retryHorizon);
 
 const divergenceSize = (divergence: Divergence): number =>
   integerFieldSize(divergence.epoch + 1) + integerFieldSize(divergence.endOffset);
@@ -334,6 +336,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
   let divergence: Divergence | undefined;
   let hasClaimedTimes = false;
   let markerOffset = 0;
+  let retryHorizon = 0;
   const outer = reader.enter();
   while (reader.hasMore) {
     const tag = reader.tag();
@@ -345,6 +348,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
     else if (tag === bytesTag(6)) divergence = readDivergence(reader);
     else if (tag === integerTag(7)) hasClaimedTimes = reader.bool();
     else if (tag === integerTag(8)) markerOffset = reader.int64();
+    else if (tag === integerTag(9)) retryHorizon = reader.int64();
     else reader.skip(tag);
   }
   reader.leave(outer);
@@ -357,6 +361,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
     divergence,
     hasClaimedTimes,
     markerOffset: offset(markerOffset),
+    retryHorizon,
   };
 }
 

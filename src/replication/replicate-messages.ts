@@ -65,6 +65,7 @@ export interface ReplicaPush {
   /** The headers of the batches may have other timestamps than their records. */
   readonly hasClaimedTimes: boolean;
   readonly markerOffset: Offset;
+  readonly retryHorizon: number;
 }
 
 /** Where the follower's log diverges from the leader's. */

@@ -114,20 +114,22 @@ const mark = (partition: number): LogCheckpoint => ({
 });
 
 const producers = encodeProducers(
-  [1, 2].map((id) => ({
-    id: producerId(id),
-    epoch: id,
-    batches: [0, 1].slice(0, id).map((at) => ({
-      firstSequence: at * 10,
-      lastSequence: at * 10 + 9,
-      firstOffset: offset(at * 10),
-      lastOffset: offset(at * 10 + 9),
-      timestampMs: 1000 + at,
+  new Set(
+    [1, 2].map((id) => ({
+      id: producerId(id),
+      epoch: id,
+      batches: [0, 1].slice(0, id).map((at) => ({
+        firstSequence: at * 10,
+        lastSequence: at * 10 + 9,
+        firstOffset: offset(at * 10),
+        lastOffset: offset(at * 10 + 9),
+        timestampMs: 1000 + at,
+      })),
+      lastAppendMs: 1001,
+      coordinatorEpoch: -1,
+      currentTxnFirstOffset: -1,
     })),
-    lastAppendMs: 1001,
-    coordinatorEpoch: -1,
-    currentTxnFirstOffset: -1,
-  })),
+  ),
 );
 
 /** A part with two frames. */

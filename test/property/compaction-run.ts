@@ -194,11 +194,11 @@ export class CompactionRun {
 
   /** A replica that is filled from here recognises the same repetitions. */
   #checkProducers(batches: readonly Uint8Array[]): void {
-    const replayed = new ProducerStates(1000);
+    const replayed = new ProducerStates();
     for (const bytes of batches) replayed.apply(new BatchView(bytes, 0), 0);
     const told = (states: ProducerStates | undefined, id: number): string =>
       JSON.stringify(
-        [...(states?.all() ?? this.#world.log.producers)]
+        [...(states?.table ?? this.#world.log.producers)]
           .find((state) => state.id === id)
           ?.batches.map(({ firstSequence, lastOffset }) => [firstSequence, lastOffset]),
       );

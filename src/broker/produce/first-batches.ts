@@ -46,7 +46,7 @@ export class FirstBatches {
 
   wouldOvertake({ log }: Partition, id: BatchId | undefined): boolean {
     if (id === undefined || id.baseSequence <= 0) return false;
-    if (log.producer(id.producerId) !== undefined) return false;
+    if (log.hasProducer(id.producerId)) return false;
     return this.#clock.monotonicMs() < (this.#untilMs.get(keyOf(id)) ?? 0);
   }
 }

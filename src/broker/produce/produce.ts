@@ -400,8 +400,7 @@ function refusalOfFirst(
   { baseSequence }: BatchView,
   claim: TransactionClaim,
 ): Refusal | null {
-  if (!claim.adds || baseSequence === 0 || log.producer(claim.producerId) !== undefined)
-    return null;
+  if (!claim.adds || baseSequence === 0 || log.hasProducer(claim.producerId)) return null;
   const detail = `producer ${claim.producerId} begins with sequence ${baseSequence}, it must begin with 0`;
   return { error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER, detail };
 }

@@ -1,5 +1,5 @@
 import type { Clock } from '../../env/ports.ts';
-import type { ProducerState } from '../../log/derived/producers/producer-states.ts';
+import type { KnownProducer } from '../../log/derived/producers/producer-table.ts';
 import { hasVersions } from '../../log/topic-config.ts';
 import { GROUPS_TOPIC, type MetadataImage } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
@@ -44,7 +44,7 @@ export interface CoordinatorPosition {
  * wrote the marker, and no other can be late here.
  */
 export const compareLastMarker = (
-  producer: ProducerState | undefined,
+  producer: KnownProducer | undefined,
   { coordinatorEpoch, offset }: CoordinatorPosition,
 ): number =>
   (producer?.coordinatorEpoch ?? -1) - coordinatorEpoch ||
@@ -93,7 +93,7 @@ export class MarkerWriter {
         coordinatorEpoch,
         timestampMs: this.#deps.clock.wallMs(),
       });
-      log.producer(producerId)!.ledMarker = { offset, decisionOffset };
+      log.producers.note(producerId, { ledMarker: { offset, decisionOffset } });
       return offset;
     });
   }
@@ -118,7 +118,7 @@ export class MarkerWriter {
       const { coordinatorEpoch, ledMarker } = log.producer(producerId)!;
       const timestampMs = this.#deps.clock.wallMs();
       append({ type: 'abort', producerId, producerEpoch, coordinatorEpoch, timestampMs });
-      log.producer(producerId)!.ledMarker = ledMarker;
+      log.producers.note(producerId, { ledMarker });
       return offset;
     });
   }

@@ -95,8 +95,8 @@ export class TransactionGate {
         // The writes behind a refused one must not overtake its repetition.
         do line.shift()!.proceed(refusal);
         while (refusal !== null && isSame(claim, line[0]?.claim));
-        const producer = refusal === null ? partition.log.producer(claim.producerId) : undefined;
-        if (producer !== undefined) producer.transactionalId = claim.transactionalId;
+        const { producerId, transactionalId } = claim;
+        if (refusal === null) partition.log.producers.note(producerId, { transactionalId });
       }
     } finally {
       onEmpty();

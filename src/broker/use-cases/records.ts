@@ -1,9 +1,10 @@
 import { producerCommand } from '../../access/wording.ts';
 import { checkRecordProtection } from '../../controller/topics/deletion-protection.ts';
+import { refuseNewProducer } from '../../log/derived/producers/producer-memory.ts';
 import { RemoteReadError } from '../../log/remote-logs.ts';
 import { GROUPS_TOPIC, liveTopic, TRANSACTIONS_TOPIC } from '../../metadata/image.ts';
 import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
-import { Errors } from '../../model/errors.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
 import { NO_LEADER_EPOCH, type ProducerId, type TopicId } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type { PartitionClaim } from '../../replication/partition-lookup.ts';
@@ -244,6 +245,8 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
             shownAs: `the cluster, or Write on any topic; to grant it, run: ${producerCommand(caller.principal)}`,
           },
         ]);
+      const refusal = refuseNewProducer(context.stateBudget.heap, 'refuseIds');
+      if (refusal !== null) throw new ApiError(refusal.error, refusal.detail);
       return await producerIds.next();
     },
   },

@@ -1,5 +1,6 @@
-import type { FileSystem, Random, Timers } from '../../env/ports.ts';
+import type { Clock, FileSystem, Random, Timers } from '../../env/ports.ts';
 import type { Offset } from '../../model/ids.ts';
+import type { StateBudget } from '../../model/state-budget.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import type { OffsetFileSuffix } from '../format/file-names.ts';
 import type { LeaderEpochs } from '../format/leader-epochs.ts';
@@ -19,6 +20,8 @@ export interface DerivedState {
   apply(batch: BatchView, nowMs: number): void;
   /** Encodes the state after the last batch that was applied. */
   snapshot(): Snapshot;
+  /** Whether it needs a snapshot although little was appended. Each check of retention asks. */
+  readonly wantsSnapshot?: boolean;
   /**
    * The last snapshot stands at the base offset of a new segment, and stays as long as that
    * segment.
@@ -43,7 +46,7 @@ export interface DerivedState {
    * change.
    */
   start?(log: LiveLog): void;
-  /** Ends that work. Afterwards the state touches no file. */
+  /** Ends that work. Afterwards the state touches no file, and is not charged to the budget. */
   stop?(): Promise<void>;
 }
 
@@ -82,6 +85,8 @@ export interface DerivedContext extends LogIdentity {
   /** The settings of the topic when the log was opened. */
   readonly topicConfig: TopicLogConfig;
   readonly config: LogConfig;
+  readonly budget: StateBudget;
+  readonly clock: Clock;
   readonly files: FileSystem;
   readonly timers: Timers;
   readonly random: Random;

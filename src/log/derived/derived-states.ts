@@ -72,6 +72,10 @@ export class DerivedStates {
     return this.#states.flatMap((state) => state.snapshot());
   }
 
+  get wantsSnapshot(): boolean {
+    return this.#states.some((state) => state.wantsSnapshot);
+  }
+
   rolled(): void {
     for (const state of this.#states) state.rolled?.();
   }
@@ -104,7 +108,7 @@ export class DerivedStates {
   }
 
   async stop(): Promise<void> {
-    for (const state of this.#states) if (state.stop !== undefined) await state.stop();
+    await Promise.all(this.#states.map((state) => state.stop?.()));
   }
 
   expire(nowMs: number): void {

@@ -93,7 +93,10 @@ export function recoverLog(
   settings: RecoverySettings,
   ports: RecoveryPorts,
 ): Promise<RecoveredLog> {
-  return new Recovery(checkpoint, settings, ports).run();
+  return new Recovery(checkpoint, settings, ports).run().catch(async (error: unknown) => {
+    await settings.derived.stop();
+    throw error;
+  });
 }
 
 class Recovery {

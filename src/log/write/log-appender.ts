@@ -2,7 +2,7 @@ import { CorruptError } from '../../codec/reader.ts';
 import { Errors } from '../../model/errors.ts';
 import { type LeaderEpoch, type Offset, offset } from '../../model/ids.ts';
 import { ownBytes } from '../../model/own-bytes.ts';
-import type { Refused } from '../../model/refusal.ts';
+import type { Refusal, Refused } from '../../model/refusal.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { refusalOfCorrupt, splitBatches } from '../../records/validate-batch.ts';
 import {
@@ -10,6 +10,7 @@ import {
   admitCoordinated,
   type Repetition,
 } from '../derived/producers/producer-admission.ts';
+import { refuseNewProducer } from '../derived/producers/producer-memory.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
@@ -118,7 +119,7 @@ export class LogAppender {
       return 'error' in verdict ? { ok: false, ...verdict } : repeated(verdict, isAppendTime);
     }
     // A repeat comes first: its producer must not hear that a stored batch was refused.
-    const closed = checkWriter(batches, config, origin);
+    const closed = checkWriter(batches, config, origin) ?? this.#checkMemory(batches, origin);
     if (closed !== null) return { ok: false, ...closed };
     if (this.#mustRoll(appending)) this.closeActive();
     const baseOffset = state.logEndOffset;
@@ -131,6 +132,16 @@ export class LogAppender {
     this.#add(appending, nowMs);
     const logAppendTimeMs = isAppendTime ? nowMs : -1;
     return { ok: true, baseOffset, lastOffset: offset(at - 1), logAppendTimeMs, duplicate: false };
+  }
+
+  /** A transaction must be able to end, so a coordinator is never refused. */
+  #checkMemory(batches: readonly BatchView[], origin: LedOrigin): Refusal | null {
+    if (origin === 'coordinator') return null;
+    const { table } = this.#state.producers;
+    for (const batch of batches)
+      if (batch.hasProducer && table.entry(batch.producerId) === undefined)
+        return refuseNewProducer(this.#shared.budget.heap, 'refuseAppends');
+    return null;
   }
 
   #follow(appending: Appending): AppendOutcome {

@@ -137,6 +137,7 @@ export class LogDisk {
     const { folder } = this.#place;
     await saveSnapshot(this.#files, folder, at, snapshot);
     await this.#files.syncDirectory(folder);
+    await this.#removeOldSnapshots(at);
   }
 
   /**

@@ -112,6 +112,11 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     }
   }
 
+  snapshotSoon(): void {
+    this.#state.bytesSinceSnapshot = Number.POSITIVE_INFINITY;
+    this.#shared.checkpoints.changed(this);
+  }
+
   /** Saves derived state and indexes before the checkpoints are written. */
   async prepareCheckpoint(): Promise<void> {
     // Indexes are saved only together with a snapshot, as an unclean start reads everything after
@@ -122,9 +127,12 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
       if (!this.#isSnapshotDue || !active?.isNamed || this.#state.isIdle) return;
       // During a truncation the derived state still includes batches beyond the end.
       if (this.#state.isTruncating) return;
+      const isForced = !Number.isFinite(this.#state.bytesSinceSnapshot);
       this.#state.bytesSinceSnapshot = 0;
       await this.disk.saveSnapshot(logEndOffset, derived.snapshot());
       await this.disk.saveIndexes(active);
+      // Recovery trusts no snapshot above the checkpoint, which a quiet log may not reach for days.
+      if (isForced) await this.flushDurably();
     });
   }
 

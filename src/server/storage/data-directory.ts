@@ -194,7 +194,7 @@ export class DataDirectory {
         config: parseSettings(logSettings, settings),
         flusherConcurrency: Math.max(1, ioThreads - RESERVED_THREADS),
       },
-      { ...this.#env, metrics },
+      { ...this.#env, metrics, budget: this.stateBudget },
       owner,
       this.#logger,
     ).catch(rethrowWithAdvice);

@@ -11,7 +11,7 @@ import {
   topicId,
 } from '../../../src/model/ids.ts';
 import { noMetrics } from '../../../src/telemetry/no-metrics.ts';
-import { brokerConfig, makeBatch, smallTopic } from '../../unit/log/log-world.ts';
+import { brokerConfig, budgetOf, makeBatch, smallTopic } from '../../unit/log/log-world.ts';
 import type { SimulatedMachine } from '../env/simulated-env.ts';
 import {
   checkDirectory,
@@ -319,7 +319,7 @@ export function openDirectory(
   const { expected, complaints } = opening;
   return LogDirectory.open(
     { path: ROOT, config: { ...brokerConfig, ...settings.broker }, flusherConcurrency: 2 },
-    { ...machine.env, metrics: noMetrics },
+    { ...machine.env, metrics: noMetrics, budget: budgetOf(machine.env) },
     {
       describe: (_, id) => {
         const known = expected.find((log) => log.topicId === id);

@@ -6,6 +6,7 @@ import { LogDirectory } from '../../../src/log/log-directory.ts';
 import { type TopicLogConfig, topicLogSettings } from '../../../src/log/topic-config.ts';
 import type { AppendOutcome } from '../../../src/log/write/log-appender.ts';
 import { type LeaderEpoch, leaderEpoch, offset, topicId } from '../../../src/model/ids.ts';
+import { StateBudget, type StateLimits } from '../../../src/model/state-budget.ts';
 import { BatchBuilder } from '../../../src/records/batch-builder.ts';
 import { BatchView } from '../../../src/records/batch-view.ts';
 import { RecordCursor } from '../../../src/records/record-cursor.ts';
@@ -45,6 +46,11 @@ export const brokerConfig: LogConfig = {
   tailCacheBytes: 2000,
 };
 
+export const budgetOf = ({ timers }: Env, limits: Partial<StateLimits> = {}): StateBudget =>
+  new StateBudget({ heapBytes: 2 ** 30, offHeapBytes: 2 ** 30, ...limits }, (evict) =>
+    timers.after(1, evict).unref(),
+  );
+
 /** One data directory with a log or more on a simulated machine. */
 export class LogWorld {
   readonly machine: SimulatedMachine;
@@ -53,6 +59,8 @@ export class LogWorld {
   readonly stalls: number[] = [];
   /** Of the directory that was opened last. */
   metrics: PrometheusMetrics = new PrometheusMetrics({ processMetrics: false });
+  budget!: StateBudget;
+  limits: Partial<StateLimits> = {};
   topicConfig: TopicLogConfig = smallTopic;
   config: LogConfig = brokerConfig;
   describe: (topic: string, id: string) => TopicLogConfig | 'deleted' | 'unknown' = () =>
@@ -105,9 +113,10 @@ export class LogWorld {
         this.reports.push({ level, fields: fields as Record<string, unknown>, message });
       };
     this.metrics = new PrometheusMetrics({ processMetrics: false });
+    this.budget = budgetOf(this.env, this.limits);
     return LogDirectory.open(
       { path: ROOT, config: this.config, flusherConcurrency: 2 },
-      { ...this.env, metrics: this.metrics },
+      { ...this.env, metrics: this.metrics, budget: this.budget },
       {
         describe: (tp, id) => this.describe(tp.topic, id),
         highWatermark: (log) => offset(this.highWatermark(log)),

@@ -57,6 +57,7 @@ const push = fc.record({
   divergence: fc.option(fc.record({ epoch, endOffset: count.map(offset) }), { nil: undefined }),
   hasClaimedTimes: fc.boolean(),
   markerOffset: count.map(offset),
+  retryHorizon: count,
 });
 const responses = fc.record({ pushes: fc.array(push, { maxLength: 4 }), round });
 

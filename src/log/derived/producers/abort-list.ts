@@ -1,5 +1,8 @@
 import type { Offset, ProducerId } from '../../../model/ids.ts';
 
+/** The heap of an abort, and also of the list of a producer's aborts. */
+const ENTRY_BYTES = 100;
+
 /** The batches of a producer from `firstOffset` to the marker are aborted. */
 export interface Abort {
   readonly producerId: ProducerId;
@@ -21,6 +24,10 @@ export class AbortList {
 
   get size(): number {
     return this.#all.length;
+  }
+
+  get heapBytes(): number {
+    return (this.size + this.#byProducer.size) * ENTRY_BYTES;
   }
 
   add(abort: Abort): void {

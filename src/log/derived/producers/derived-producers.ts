@@ -1,5 +1,6 @@
 import { CorruptError } from '../../../codec/reader.ts';
 import { type Offset, partitionName } from '../../../model/ids.ts';
+import type { StateHolder } from '../../../model/state-budget.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
 import { BadSectorError } from '../../disk/bad-sectors.ts';
 import { offsetFile, offsetsOf } from '../../format/file-names.ts';
@@ -12,11 +13,14 @@ import type {
 } from '../derived-state.ts';
 import type { Snapshot } from '../snapshot-files.ts';
 import { AbortList } from './abort-list.ts';
+import { entryOf, hasTransactions, type ProducerState } from './producer-entry.ts';
+import { ProducerMemory } from './producer-memory.ts';
 import {
   decodeKafkaProducers,
   decodeOwnProducers,
   encodeProducers,
   NO_ABORTS,
+  NO_BOUNDS,
   type SavedProducers,
 } from './producer-snapshot.ts';
 import { ProducerStates } from './producer-states.ts';
@@ -28,17 +32,29 @@ type Suffix = '.producers' | '.snapshot';
  * Later snapshots repeat fewer aborts than this. For more they refer to the snapshot that has them.
  */
 const MAX_REPEATED_ABORTS = 256;
+/** A snapshot is worth its fsyncs for so many new producers, if they are this share of all. */
+const MIN_UNSAVED = 16;
+const MIN_UNSAVED_SHARE = 1 / 16;
 
 /** Keeps the states of the idempotent producers, and their transactions, in step with a log. */
 export class DerivedProducers implements DerivedState {
   static readonly decoders: Record<Suffix, (bytes: Uint8Array) => SavedProducers> = {
     '.producers': decodeOwnProducers,
-    '.snapshot': (bytes) => ({ states: decodeKafkaProducers(bytes), ...NO_ABORTS }),
+    '.snapshot': (bytes) => ({
+      states: decodeKafkaProducers(bytes).sort((a, b) => a.lastAppendMs - b.lastAppendMs),
+      ...NO_ABORTS,
+      ...NO_BOUNDS,
+    }),
   };
 
-  states: ProducerStates;
+  states: ProducerStates = new ProducerStates();
   transactions: TransactionIndex = new TransactionIndex();
   readonly #context: DerivedContext;
+  readonly #abortsHolder: StateHolder;
+  #memory: ProducerMemory;
+  /** The producers that are new since the last snapshot. */
+  #unsaved = 0;
+  #isStopped = false;
   /** See `SavedAborts.earlierAt`. */
   #earlierAt = -1;
   /** The next batch begins a segment, and later snapshots will refer to the one at its offset. */
@@ -46,20 +62,60 @@ export class DerivedProducers implements DerivedState {
 
   constructor(context: DerivedContext) {
     this.#context = context;
-    this.states = new ProducerStates(context.config.producerIdsMax);
+    const {
+      budget,
+      clock,
+      config,
+      topicPartition: { topic },
+    } = context;
+    this.#abortsHolder = { kind: 'aborts', name: topic };
+    this.#memory = new ProducerMemory(this.states.table, {
+      pool: budget.heap,
+      clock,
+      topic,
+      idsMax: config.producerIdsMax,
+    });
+  }
+
+  /** Only a snapshot keeps the ages of producers. Those that recovery replays count as recent. */
+  get wantsSnapshot(): boolean {
+    return this.#unsaved >= Math.max(MIN_UNSAVED, MIN_UNSAVED_SHARE * this.states.table.size);
   }
 
   apply(batch: BatchView, nowMs: number): void {
     // Not earlier: until now a snapshot would have replaced that file, and referred to itself.
     if (this.#refersToNext) [this.#earlierAt, this.#refersToNext] = [batch.baseOffset, false];
+    const { table } = this.states;
+    const { size, recentBytes } = table;
     this.states.apply(batch, nowMs);
     if (batch.isTransactional) this.transactions.apply(batch, nowMs);
+    if (table.size > size) {
+      this.#unsaved++;
+      this.#memory.makeRoom(nowMs);
+    }
+    if (table.recentBytes !== recentBytes || batch.isControl) this.#charge();
+  }
+
+  /** See `ProducerTable.learnHorizon`. */
+  // Hot path: called for each push.
+  learnHorizon(horizon: number, endOffset: Offset): void {
+    const { table } = this.states;
+    if (Math.min(horizon, endOffset) <= table.retryHorizon) return;
+    table.learnHorizon(horizon, endOffset, this.#context.clock.wallMs());
+    this.#charge();
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#release();
   }
 
   snapshot(): Snapshot {
     const earlierAt = this.#earlierAt;
     const aborts = this.transactions.aborts.between(earlierAt);
-    const { own, kafka } = encodeProducers(this.states.all(), { earlierAt, aborts });
+    const { table } = this.states;
+    const { own, kafka } = encodeProducers(table, { earlierAt, aborts }, table);
+    this.#unsaved = 0;
     return [
       { suffix: '.producers', bytes: own },
       { suffix: '.snapshot', bytes: kafka },
@@ -77,6 +133,7 @@ export class DerivedProducers implements DerivedState {
   forgetAborts(end: Offset, kept?: ReadonlySet<number>): void {
     this.transactions.aborts = this.transactions.aborts.without(end, kept);
     if (kept !== undefined) [this.#earlierAt, this.#refersToNext] = [-1, false];
+    this.#charge();
   }
 
   /**
@@ -106,29 +163,43 @@ export class DerivedProducers implements DerivedState {
   /** A batch cannot be undone, so the states are rebuilt aside and then replace the old ones. */
   async truncate(rest: RemainingLog): Promise<void> {
     const rebuilt = new DerivedProducers(this.#context);
-    const { from } = await rebuilt.load(rest);
-    await rest.replay(from, rebuilt);
+    // Counted twice, the producers could seem not to fit.
+    this.#release();
+    this.#memory = rebuilt.#memory;
+    try {
+      const { from } = await rebuilt.load(rest);
+      await rest.replay(from, rebuilt);
+      rebuilt.learnHorizon(this.states.table.retryHorizon, rest.to);
+    } finally {
+      this.#context.budget.heap.release(rebuilt.#abortsHolder);
+      if (this.#isStopped) this.#release();
+    }
+    this.#unsaved = rebuilt.#unsaved;
     this.states = rebuilt.states;
     this.transactions = rebuilt.transactions;
     [this.#earlierAt, this.#refersToNext] = [rebuilt.#earlierAt, false];
+    this.#charge();
   }
 
-  /** Removes expired producers, and warns before new ones are refused. */
   expire(nowMs: number): void {
-    const { states } = this;
+    const { table } = this.states;
     const { config, reporter, topicPartition } = this.#context;
-    states.expire(nowMs - config.producerIdExpirationMs);
-    if (!states.isCrowded(nowMs)) return;
-    const partition = partitionName(topicPartition);
-    const counts = { partition, producers: states.size, limit: config.producerIdsMax };
-    const advice =
-      'so many producers write to this partition that new ones will soon be refused; let them live longer, or raise log.producer.ids.max';
-    reporter.warn(counts, advice);
+    table.age(nowMs);
+    table.expire(nowMs - config.producerIdExpirationMs);
+    this.#charge();
+    if (table.incompleteUntilMs === 0) return;
+    reporter.warn(
+      {
+        partition: partitionName(topicPartition),
+        until: new Date(table.incompleteUntilMs).toISOString(),
+      },
+      'a replica lacks the memory for its recent producers; as the leader it refuses unknown ones for now',
+    );
   }
 
   /** A replica that copies this log must recognise the same duplicates. */
   *pinnedBatches(): Iterable<Offset> {
-    for (const { batches } of this.states.all()) {
+    for (const { batches } of this.states.table) {
       for (const { lastOffset } of batches) yield lastOffset;
     }
   }
@@ -146,20 +217,42 @@ export class DerivedProducers implements DerivedState {
     for (let at = newest; at === newest || at > firstOffset; ) {
       const saved = offsets.includes(at) ? await this.#read(at, '.producers') : undefined;
       if (saved === undefined || saved.earlierAt >= at) return at;
-      chain.push(saved);
+      chain.push(at === newest ? saved : { ...saved, states: [] });
       at = saved.earlierAt as Offset;
     }
     return chain;
   }
 
   #restore(chain: readonly SavedProducers[], firstOffset: Offset): void {
-    const { states, earlierAt } = chain[0]!;
-    states.sort((a, b) => a.lastAppendMs - b.lastAppendMs);
-    for (const state of states) this.states.restore(state);
-    this.transactions.restore(states);
+    const { states, earlierAt, retryHorizon, incompleteUntilMs } = chain[0]!;
+    const { table } = this.states;
+    const nowMs = this.#context.clock.wallMs();
+    table.retryHorizon = retryHorizon;
+    table.incompleteUntilMs = incompleteUntilMs;
+    const open: ProducerState[] = [];
+    for (const state of states) {
+      const entry = entryOf(state);
+      table.restore(state.id, entry, nowMs);
+      this.#memory.makeRoom(nowMs);
+      this.transactions.isUsed ||= hasTransactions(entry);
+      if (state.currentTxnFirstOffset >= 0) open.push(state);
+    }
+    this.transactions.restore(open);
     const aborts = chain.toReversed().flatMap((saved) => saved.aborts);
     this.transactions.aborts = new AbortList(aborts).without(firstOffset);
     this.#earlierAt = earlierAt;
+    this.#charge();
+  }
+
+  #charge(): void {
+    if (this.#isStopped) return;
+    this.#memory.charge();
+    this.#context.budget.heap.charge(this.#abortsHolder, this.transactions.aborts.heapBytes);
+  }
+
+  #release(): void {
+    this.#memory.release();
+    this.#context.budget.heap.release(this.#abortsHolder);
   }
 
   async #read(at: Offset, suffix: Suffix): Promise<SavedProducers | undefined> {

@@ -2,7 +2,8 @@ import { Errors } from '../../../model/errors.ts';
 import { type Offset, offsetAfter, type ProducerId } from '../../../model/ids.ts';
 import type { Refusal } from '../../../model/refusal.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
-import type { ProducerStates, RememberedBatch } from './producer-states.ts';
+import type { RememberedBatch } from './producer-entry.ts';
+import type { ProducerStates } from './producer-states.ts';
 
 /** The stored batches that an append repeats. */
 export interface Repetition {
@@ -22,17 +23,17 @@ export function admitBatches(
   nowMs: number,
 ): Repetition | Refusal | null {
   // A batch may continue an earlier one of the append, so several batches are applied on trial.
-  const copies = batches.length > 1 ? states.copyOf(producersOf(batches)) : null;
+  const trial = batches.length > 1 ? states.copyOf(producersOf(batches)) : null;
   let first: RememberedBatch | null = null;
   let last: RememberedBatch | null = null;
   let refusal: Refusal | null = null;
   let admitted = 0;
   let at = baseOffset;
   for (const batch of batches) {
-    const verdict = batch.hasProducer ? states.check(batch, nowMs) : null;
+    const verdict = batch.hasProducer ? (trial ?? states).check(batch, nowMs) : null;
     if (verdict === null) {
       admitted++;
-      if (copies !== null) states.apply(batch, nowMs, at);
+      trial?.apply(batch, nowMs, at);
     } else if ('error' in verdict) {
       refusal = verdict;
       break;
@@ -42,7 +43,6 @@ export function admitBatches(
     }
     at = offsetAfter(at, batch.lastOffsetDelta + 1);
   }
-  if (copies !== null) states.rollBack(copies);
   if (refusal !== null || first === null) return refusal;
   if (admitted === 0) return { first, last: last! };
   const detail = 'the append repeats batches and has new ones; repeat what was appended together';
@@ -55,7 +55,7 @@ export function admitCoordinated(
   batches: readonly BatchView[],
 ): Refusal | null {
   for (const batch of batches) {
-    const epoch = states.get(batch.producerId)?.epoch ?? -1;
+    const epoch = states.table.get(batch.producerId)?.epoch ?? -1;
     if (!batch.hasProducer || batch.producerEpoch >= epoch) continue;
     const detail = `producer ${batch.producerId} has epoch ${epoch} here, the batch has ${batch.producerEpoch}`;
     return { error: Errors.INVALID_PRODUCER_EPOCH, detail };

@@ -9,7 +9,8 @@ import {
   type ProducerState,
   type RememberedBatch,
   sequenceBefore,
-} from './producer-states.ts';
+} from './producer-entry.ts';
+import type { ProducerBounds } from './producer-table.ts';
 
 /**
  * Two files with the state of a partition's producers at an offset.
@@ -30,6 +31,11 @@ import {
  *
  *     offset of the snapshot with the earlier aborts i64 (-1: none) | count i32 | per abort:
  *     producer id i64 | first offset i64 | marker offset i64
+ *
+ * Either version may end with the fields below, after the aborts or an empty list of them. Earlier
+ * releases do not read that far.
+ *
+ *     retry horizon i64 | incomplete until i64
  */
 const KAFKA_VERSION = 1;
 const KAFKA_ENTRY_BYTES = 46;
@@ -54,25 +60,30 @@ export interface SavedAborts {
   readonly aborts: readonly Abort[];
 }
 
-export interface SavedProducers extends SavedAborts {
-  readonly states: ProducerState[];
+export interface SavedProducers extends SavedAborts, ProducerBounds {
+  /** Oldest first. */
+  readonly states: Iterable<ProducerState>;
 }
 
 export const NO_ABORTS: SavedAborts = { earlierAt: -1, aborts: [] };
+export const NO_BOUNDS: ProducerBounds = { retryHorizon: 0, incompleteUntilMs: 0 };
+
+/** It is walked twice, and never held as a whole. */
+type Producers = Iterable<ProducerState> & { readonly size: number };
 
 export function encodeProducers(
-  states: Iterable<ProducerState>,
+  states: Producers,
   aborts: SavedAborts = NO_ABORTS,
+  bounds: ProducerBounds = NO_BOUNDS,
 ): ProducerSnapshot {
-  const all = [...states];
-  return { kafka: encodeKafka(all), own: encodeOwn(all, aborts) };
+  return { kafka: encodeKafka(states), own: encodeOwn(states, aborts, bounds) };
 }
 
-function encodeKafka(states: readonly ProducerState[]): Uint8Array {
-  const out = new ByteWriter(10 + states.length * KAFKA_ENTRY_BYTES);
+function encodeKafka(states: Producers): Uint8Array {
+  const out = new ByteWriter(10 + states.size * KAFKA_ENTRY_BYTES);
   out.int16(KAFKA_VERSION);
   out.uint32(0);
-  out.int32(states.length);
+  out.int32(states.size);
   for (const state of states) {
     const last = state.batches.at(-1);
     out.int64(state.id);
@@ -91,11 +102,12 @@ function encodeKafka(states: readonly ProducerState[]): Uint8Array {
 }
 
 function encodeOwn(
-  states: readonly ProducerState[],
+  states: Producers,
   { earlierAt, aborts }: SavedAborts,
+  { retryHorizon, incompleteUntilMs }: ProducerBounds,
 ): Uint8Array {
-  const out = new ByteWriter(4 + states.length * (OWN_ENTRY_BYTES + 5 * BATCH_BYTES));
-  out.int32(states.length);
+  const out = new ByteWriter(1024 + states.size * (OWN_ENTRY_BYTES + BATCH_BYTES));
+  out.int32(states.size);
   for (const state of states) {
     out.int64(state.id);
     out.int16(state.epoch);
@@ -110,7 +122,6 @@ function encodeOwn(
       out.int64(batch.timestampMs);
     }
   }
-  if (earlierAt < 0 && aborts.length === 0) return encodeChecked(OWN_MAGIC, 1, out.toBytes());
   out.int64(earlierAt);
   out.int32(aborts.length);
   for (const abort of aborts) {
@@ -118,18 +129,30 @@ function encodeOwn(
     out.int64(abort.firstOffset);
     out.int64(abort.markerOffset);
   }
-  return encodeChecked(OWN_MAGIC, OWN_VERSION, out.toBytes());
+  out.int64(retryHorizon);
+  out.int64(incompleteUntilMs);
+  const hasAborts = earlierAt >= 0 || aborts.length > 0;
+  return encodeChecked(OWN_MAGIC, hasAborts ? OWN_VERSION : 1, out.toBytes());
 }
 
 /** Decodes a `.producers` file. Throws `CorruptError`. */
 export function decodeOwnProducers(bytes: Uint8Array): SavedProducers {
   const reader = decodeChecked(OWN_MAGIC, OWN_VERSION, bytes);
   const count = reader.count(reader.int32(), OWN_ENTRY_BYTES);
-  const states: ProducerState[] = [];
-  for (let i = 0; i < count; i++) states.push(corruptIfBroken(() => decodeOwnProducer(reader)));
+  const content = bytes.subarray(bytes.length - reader.remaining);
+  // The producers are checked now, and decoded again one by one: all of them may not fit the heap.
+  for (let i = 0; i < count; i++) corruptIfBroken(() => decodeOwnProducer(reader));
   return {
-    states,
+    states: {
+      *[Symbol.iterator]() {
+        const again = new ByteReader(content);
+        for (let i = 0; i < count; i++) yield decodeOwnProducer(again);
+      },
+    },
     ...(reader.remaining === 0 ? NO_ABORTS : corruptIfBroken(() => decodeAborts(reader))),
+    ...(reader.remaining === 0
+      ? NO_BOUNDS
+      : { retryHorizon: reader.int64(), incompleteUntilMs: reader.int64() }),
   };
 }
 
@@ -144,13 +167,13 @@ function decodeAborts(reader: ByteReader): SavedAborts {
 }
 
 function decodeOwnProducer(reader: ByteReader): ProducerState {
-  const state: ProducerState = {
+  const state = {
     id: producerId(reader.int64()),
     epoch: reader.int16(),
     coordinatorEpoch: reader.int32(),
     currentTxnFirstOffset: reader.int64(),
     lastAppendMs: reader.int64(),
-    batches: [],
+    batches: [] as RememberedBatch[],
   };
   const batches = reader.count(reader.int8(), BATCH_BYTES);
   for (let b = 0; b < batches; b++) state.batches.push(decodeBatch(reader));

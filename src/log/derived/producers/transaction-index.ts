@@ -2,7 +2,7 @@ import type { Offset, ProducerId } from '../../../model/ids.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
 import { readMarker } from '../../../records/control-batch.ts';
 import { AbortList } from './abort-list.ts';
-import type { ProducerState } from './producer-states.ts';
+import type { ProducerState } from './producer-entry.ts';
 
 /** A transaction that has batches in a log, and no marker yet. */
 export interface OpenTransaction {
@@ -50,10 +50,8 @@ export class TransactionIndex {
     if (type === 'abort') this.aborts.add(ended);
   }
 
-  /** Takes the open transactions from the producers of a snapshot. */
-  restore(states: readonly ProducerState[]): void {
-    const open = states.filter((state) => state.currentTxnFirstOffset >= 0);
-    this.isUsed ||= open.length > 0 || states.some((state) => state.coordinatorEpoch >= 0);
+  /** Takes in the producers of a snapshot that have an open transaction. */
+  restore(open: ProducerState[]): void {
     for (const state of open.sort((a, b) => a.currentTxnFirstOffset - b.currentTxnFirstOffset)) {
       const firstOffset = state.currentTxnFirstOffset as Offset;
       this.#open.set(state.id, {

@@ -57,7 +57,7 @@ describe('the inspection of a folder', () => {
     await world.run(world.directory.close());
     expect(await verify()).toEqual([]);
     await world.run(
-      replaceFile(world.env.files, FOLDER, file(14, '.producers'), encodeProducers([]).own),
+      replaceFile(world.env.files, FOLDER, file(14, '.producers'), encodeProducers(new Set()).own),
     );
     expect(await verify()).toEqual([[file(14, '.producers'), -1]]);
   });

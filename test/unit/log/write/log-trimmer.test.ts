@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { RETRY_MS } from '../../../../src/log/derived/producers/producer-states.ts';
+import { RETRY_MS } from '../../../../src/log/derived/producers/producer-table.ts';
 import { leaderEpoch, offset, producerId, topicId } from '../../../../src/model/ids.ts';
 import { LogWorld, makeBatch, orders, smallTopic, topicPartition } from '../log-world.ts';
 
@@ -255,12 +255,9 @@ describe('producers of a partition', () => {
     for (let id = 1; id <= 5; id++) expect(send(id).ok).toBe(true);
   });
 
-  it('are warned of before and refused when all of them may still repeat a batch', async () => {
-    await world.run(world.log.applyRetention(world.env.clock.wallMs(), world.log.flushedOffset));
-    expect(world.reports.filter(({ level }) => level === 'warn')).toMatchObject([
-      { fields: { partition: 'orders-0', producers: 5, limit: 5 } },
-    ]);
-    expect(send(6)).toMatchObject({ ok: false, error: { name: 'BROKER_OVERLOADED' } });
+  it('all stay while they may still repeat a batch', () => {
+    expect(send(6).ok).toBe(true);
+    expect(send(1)).toMatchObject({ duplicate: true });
   });
 
   it.each([
@@ -271,6 +268,7 @@ describe('producers of a partition', () => {
     expect(send(1)).toMatchObject({ duplicate: true });
     await world.settle(RETRY_MS);
     await restart();
-    for (let id = 6; id <= 20; id++) expect(send(id).ok).toBe(id <= 10);
+    for (let id = 6; id <= 20; id++) expect(send(id).ok).toBe(true);
+    expect(Array.from(world.log.producers, ({ id }) => id)[0]).toBe(6);
   });
 });

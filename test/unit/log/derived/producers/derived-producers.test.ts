@@ -7,9 +7,19 @@ import { offsetFile } from '../../../../../src/log/format/file-names.ts';
 import { LogReports } from '../../../../../src/log/log-reports.ts';
 import { offset, producerId } from '../../../../../src/model/ids.ts';
 import { noMetrics } from '../../../../../src/telemetry/no-metrics.ts';
+import { budgetOf, topicPartition } from '../../log-world.ts';
 
+const env = memoryEnv();
 const newProducers = (): DerivedProducers =>
-  new DerivedProducers({ files, folder: 'log', reporter, config: { producerIdsMax: 10 } });
+  new DerivedProducers({
+    files,
+    folder: 'log',
+    reporter,
+    budget: budgetOf(env),
+    clock: env.clock,
+    topicPartition,
+    config: { producerIdsMax: 10 },
+  });
 
 /** Producer 1 after `count` batches of one record. */
 function producersAfter(count: number): DerivedProducers {
@@ -33,7 +43,7 @@ async function load(from: number, to: number) {
   const producers = newProducers();
   const range = { from: offset(from), to: offset(to) };
   const { from: at, isWhole } = await producers.load(range);
-  return { at, isWhole, batches: producers.states.get(producerId(1))?.batches.length ?? 0 };
+  return { at, isWhole, batches: producers.states.table.get(producerId(1))?.batches.length ?? 0 };
 }
 
 async function damage(name: string): Promise<void> {

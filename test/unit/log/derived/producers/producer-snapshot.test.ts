@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { CorruptError } from '../../../../../src/codec/reader.ts';
+import type { ProducerState } from '../../../../../src/log/derived/producers/producer-entry.ts';
 import {
   decodeKafkaProducers,
   decodeOwnProducers,
   encodeProducers,
 } from '../../../../../src/log/derived/producers/producer-snapshot.ts';
-import type { ProducerState } from '../../../../../src/log/derived/producers/producer-states.ts';
 import { offset, producerId } from '../../../../../src/model/ids.ts';
 
 const batch = (firstSequence: number, count: number, at: number) => ({
@@ -37,12 +37,12 @@ const states: ProducerState[] = [
 
 describe('a snapshot of producers', () => {
   it('of ours keeps all that is known', () => {
-    expect(decodeOwnProducers(encodeProducers(states).own).states).toEqual(states);
-    expect(decodeOwnProducers(encodeProducers([]).own).states).toEqual([]);
+    expect([...decodeOwnProducers(encodeProducers(new Set(states)).own).states]).toEqual(states);
+    expect([...decodeOwnProducers(encodeProducers(new Set([])).own).states]).toEqual([]);
   });
 
   it('of Kafka’s keeps the newest batch of each', () => {
-    const [first, second] = decodeKafkaProducers(encodeProducers(states).kafka);
+    const [first, second] = decodeKafkaProducers(encodeProducers(new Set(states)).kafka);
     expect(first).toEqual({
       ...states[0],
       batches: [{ ...states[0]!.batches[2], timestampMs: 1_700_000_000_000 }],
@@ -51,7 +51,7 @@ describe('a snapshot of producers', () => {
   });
 
   it('of Kafka’s has its layout', () => {
-    const bytes = encodeProducers([states[1]!]).kafka;
+    const bytes = encodeProducers(new Set([states[1]!])).kafka;
     expect(bytes.length).toBe(10 + 46);
     const view = new DataView(bytes.buffer, bytes.byteOffset);
     expect(view.getInt16(0)).toBe(1);
@@ -63,7 +63,7 @@ describe('a snapshot of producers', () => {
   });
 
   it('is not believed with any bit flipped or any byte missing', () => {
-    const { kafka, own } = encodeProducers(states);
+    const { kafka, own } = encodeProducers(new Set(states));
     for (let at = 0; at < kafka.length; at++) {
       const flipped = kafka.slice();
       flipped[at]! ^= 4;

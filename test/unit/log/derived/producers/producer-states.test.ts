@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { sequenceBefore } from '../../../../../src/log/derived/producers/producer-entry.ts';
 import {
   type ProducerBatch,
   ProducerStates,
-  RETRY_MS,
-  sequenceBefore,
 } from '../../../../../src/log/derived/producers/producer-states.ts';
+import { RETRY_MS } from '../../../../../src/log/derived/producers/producer-table.ts';
 import { offset, producerId } from '../../../../../src/model/ids.ts';
 
 const id = producerId(7);
@@ -32,7 +32,7 @@ const batch = ({
 
 /** States after these batches, one after another from offset 0. */
 function statesAfter(...sent: readonly Sent[]): ProducerStates {
-  const states = new ProducerStates(10);
+  const states = new ProducerStates();
   let at = 0;
   for (const each of sent) {
     const last = at + (each.count ?? 1) - 1;
@@ -76,12 +76,12 @@ describe('producer states', () => {
 
   it('do not answer a sequence of a new epoch with the batch of the old one', () => {
     const states = statesAfter({ epoch: 0, sequence: 0 }, { epoch: 1, sequence: 0 });
-    expect(states.get(id)?.batches.length).toBe(1);
+    expect(states.table.get(id)?.batches.length).toBe(1);
     expect(verdict(states, { epoch: 1, sequence: 0 })).toBe(1);
   });
 
   it('take any sequence of a producer that they do not know', () => {
-    expect(verdict(new ProducerStates(10), { sequence: 123 })).toBe('append');
+    expect(verdict(new ProducerStates(), { sequence: 123 })).toBe('append');
   });
 
   it('follow a sequence that wraps after 2^31-1', () => {
@@ -100,62 +100,55 @@ describe('producer states', () => {
   });
   const append = (states: ProducerStates, producer: number, nowMs: number): void =>
     states.append(of(producer), offset(0), offset(0), nowMs);
-  const known = (states: ProducerStates) => [...states.all()].map((state) => state.id);
+  const known = (states: ProducerStates) => [...states.table].map((state) => state.id);
 
-  it('forget the producer that has been idle longest for a new one', () => {
-    const states = new ProducerStates(3);
-    for (const producer of [1, 2, 3, 1]) append(states, producer, 5000 + producer);
-    append(states, 4, 5000 + RETRY_MS + 3);
-    expect(known(states)).toEqual([3, 1, 4]);
-    append(states, 5, 5000 + RETRY_MS + 3);
-    expect(known(states)).toEqual([1, 4, 5]);
+  it('forget the producer that has been idle longest, and none that may repeat a batch', () => {
+    const states = new ProducerStates();
+    for (const [at, producer] of [1, 2, 3, 1].entries()) append(states, producer, 5000 + at);
+    states.table.age(5002 + RETRY_MS);
+    states.table.forgetIdle(1);
+    expect(known(states)).toEqual([3, 1]);
+    states.table.forgetIdle(1e9);
+    expect(known(states)).toEqual([1]);
   });
 
-  it('refuse a new producer while all others may still repeat a batch', () => {
-    const states = new ProducerStates(2);
-    append(states, 1, 5000);
-    append(states, 2, 6000);
-    const refused = { error: { name: 'BROKER_OVERLOADED' } };
-    expect(states.check(of(3), 5000 + RETRY_MS - 1)).toMatchObject(refused);
-    expect(states.check(of(1), 5000 + RETRY_MS - 1)).toMatchObject({ firstOffset: 0 });
-    expect(states.check(of(3), 5000 + RETRY_MS)).toBe(null);
-    append(states, 1, 6500);
-    expect(states.check(of(3), 5999 + RETRY_MS)).toMatchObject(refused);
-  });
-
-  it('never forget a producer with an open transaction for a new one', () => {
-    const states = new ProducerStates(2);
-    states.append({ ...of(1), isTransactional: true }, offset(0), offset(0), 5000);
+  it('never give up a producer with an open transaction', () => {
+    const states = statesAfter({ sequence: 0, isTransactional: true });
     append(states, 2, 5000);
-    append(states, 3, 5000 + RETRY_MS);
-    expect(known(states)).toEqual([1, 3]);
+    states.table.age(5000 + RETRY_MS);
+    states.table.learnHorizon(9, offset(9), 5000);
+    states.table.forgetIdle(1e9);
+    states.table.shed(1e9);
+    expect(known(states)).toEqual([id]);
   });
 
-  it('remember more than they may when they follow a log that has more', () => {
-    const states = new ProducerStates(1);
-    for (const producer of [1, 2]) append(states, producer, 5000);
-    expect(known(states)).toEqual([1, 2]);
+  it('keep a producer recent whose marker may lie beyond the retry horizon', () => {
+    const states = statesAfter({ sequence: 0, isTransactional: true });
+    states.appendMarker({ producerId: id, producerEpoch: 0 }, 4, 5000);
+    states.table.learnHorizon(1, offset(2), 5000);
+    expect(states.table.idleBytes).toBe(0);
+    states.table.learnHorizon(7, offset(2), 5000);
+    expect([states.table.recentBytes, states.table.retryHorizon]).toEqual([0, 2]);
   });
 
-  it('are crowded before they refuse anybody, by those that cannot be forgotten', () => {
-    const states = new ProducerStates(10);
-    for (let producer = 0; producer < 7; producer++) append(states, producer, 5000);
-    expect(states.isCrowded(5000)).toBe(false);
-    append(states, 7, 5000);
-    expect(states.isCrowded(5000)).toBe(true);
-    expect(states.isCrowded(5000 + RETRY_MS)).toBe(false);
+  it('do not call a batch out of order that they have shed', () => {
+    const states = statesAfter({ sequence: 0 });
+    states.table.shed(1);
+    states.append(batch({ sequence: 1 }), offset(1), offset(1), 5000);
+    const verdicts = [0, 1, 2].map((sequence) => verdict(states, { sequence }));
+    expect(verdicts).toEqual(['BROKER_OVERLOADED', 1, 'append']);
   });
 
   it('expire a producer by when it was last appended for, but not with an open transaction', () => {
     const states = statesAfter({ sequence: 0, isTransactional: true });
-    states.expire(6000);
-    expect(states.get(id)?.currentTxnFirstOffset).toBe(0);
+    states.table.expire(6000);
+    expect(states.table.get(id)?.currentTxnFirstOffset).toBe(0);
     states.appendMarker({ producerId: id, producerEpoch: 0 }, 4, 5500);
-    expect(states.get(id)).toMatchObject({ currentTxnFirstOffset: -1, coordinatorEpoch: 4 });
-    states.expire(5500);
-    expect(states.size).toBe(1);
-    states.expire(5501);
-    expect(states.size).toBe(0);
+    expect(states.table.get(id)).toMatchObject({ currentTxnFirstOffset: -1, coordinatorEpoch: 4 });
+    states.table.expire(5500);
+    expect(states.table.size).toBe(1);
+    states.table.expire(5501);
+    expect(states.table.size).toBe(0);
   });
 
   it('refuse a batch outside a transaction while one is open', () => {
@@ -164,14 +157,9 @@ describe('producer states', () => {
     expect(verdict(states, { sequence: 1, isTransactional: true })).toBe('append');
   });
 
-  it('are put back as they were', () => {
+  it('are not changed through a copy', () => {
     const states = statesAfter({ sequence: 0 });
-    const copies = states.copyOf([id, producerId(8)]);
-    states.append(batch({ sequence: 1 }), offset(1), offset(1), 9000);
-    const other = { ...batch({ sequence: 0 }), producerId: producerId(8) };
-    states.append(other, offset(2), offset(2), 9000);
-    states.rollBack(copies);
-    expect(states.size).toBe(1);
-    expect(states.get(id)).toMatchObject({ lastAppendMs: 5000, batches: { length: 1 } });
+    states.copyOf([id]).append(batch({ sequence: 1 }), offset(1), offset(1), 9000);
+    expect(states.table.get(id)).toMatchObject({ lastAppendMs: 5000, batches: { length: 1 } });
   });
 });

@@ -1,0 +1,121 @@
+import type { Clock } from '../../../env/ports.ts';
+import { Errors } from '../../../model/errors.ts';
+import type { Refusal } from '../../../model/refusal.ts';
+import type { StateHolder, StatePool } from '../../../model/state-budget.ts';
+import { type ProducerTable, RETRY_MS } from './producer-table.ts';
+
+const KIND = 'producers';
+const MIB = 1024 ** 2;
+
+/**
+ * The steps of a node whose heap fills, as shares of its budget. A step needs both: all state is
+ * above `full`, and recent producers are above `own`. So a backlog of jobs locks no producer out.
+ */
+const STEPS = {
+  /** First, so that a producer which has an id can still reach its other partitions. */
+  refuseIds: { full: 0.95, own: 0.1 },
+  refuseAppends: { full: 1, own: 0.125 },
+  /** Only a follower or a start gets this far, as neither can refuse. */
+  shed: { full: 1.15, own: 0.25 },
+} as const;
+/** No step is worth less than this. */
+const MIN_BYTES = MIB;
+/** A replica with less sheds nothing: it is not the cause. */
+const MIN_SHEDDING_BYTES = 8192;
+/** Finding the oldest entry of a map is slow after many deletions, so they leave in groups. */
+const GROUP_SHARE = 1 / 64;
+const AGING_INTERVAL_MS = 1000;
+
+function hasReached(pool: StatePool, step: keyof typeof STEPS): boolean {
+  const { full, own } = STEPS[step];
+  const { limitBytes } = pool;
+  return (
+    pool.heldBytes(KIND) > Math.max(MIN_BYTES, own * limitBytes) &&
+    !pool.admits((1 - full) * limitBytes)
+  );
+}
+
+/** Why the node takes no new producer; `null` if it does. */
+export function refuseNewProducer(
+  pool: StatePool,
+  step: 'refuseIds' | 'refuseAppends',
+): Refusal | null {
+  if (!hasReached(pool, step)) return null;
+  const [held, limit] = [pool.heldBytes(KIND), pool.limitBytes].map((bytes) =>
+    Math.ceil(bytes / MIB),
+  );
+  const detail = `the broker has no memory for a new producer: those of the last ${RETRY_MS / 60_000} minutes take ${held} of ${limit} MiB (state.heap.bytes); retry later, reuse producers, or give the broker more memory`;
+  return { error: Errors.BROKER_OVERLOADED, detail };
+}
+
+export interface ProducerMemoryDeps {
+  readonly pool: StatePool;
+  readonly clock: Clock;
+  readonly topic: string;
+  /** Beyond so many producers, the idle ones are forgotten. */
+  readonly idsMax: number;
+}
+
+/** Charges the producers of one replica to the node's budget, and keeps them within it. */
+export class ProducerMemory {
+  readonly #table: ProducerTable;
+  readonly #deps: ProducerMemoryDeps;
+  readonly #recent: StateHolder;
+  readonly #idle: StateHolder;
+  #agedMs = 0;
+  #isReleased = false;
+
+  constructor(table: ProducerTable, deps: ProducerMemoryDeps) {
+    this.#table = table;
+    this.#deps = deps;
+    this.#recent = { kind: KIND, name: deps.topic, giveWay: () => this.#age(deps.clock.wallMs()) };
+    this.#idle = {
+      kind: KIND,
+      name: deps.topic,
+      isCache: true,
+      giveWay: (bytes) => this.#forgetIdle(bytes),
+    };
+  }
+
+  charge(): void {
+    if (this.#isReleased) return;
+    this.#deps.pool.charge(this.#recent, this.#table.recentBytes);
+    this.#deps.pool.charge(this.#idle, this.#table.idleBytes);
+  }
+
+  release(): void {
+    this.#isReleased = true;
+    this.#deps.pool.release(this.#recent);
+    this.#deps.pool.release(this.#idle);
+  }
+
+  /** Call it after each new producer. A snapshot loads faster than the pool evicts. */
+  makeRoom(nowMs: number): void {
+    const table = this.#table;
+    const { pool, idsMax } = this.#deps;
+    this.#age(nowMs);
+    const isOver = pool.freeBytes < (1 - STEPS.shed.full) * pool.limitBytes;
+    if (isOver || table.size > idsMax) table.forgetIdle(GROUP_SHARE * table.idleBytes);
+    if (isOver && table.recentBytes > MIN_SHEDDING_BYTES && hasReached(pool, 'shed'))
+      table.shed(GROUP_SHARE * table.recentBytes);
+    this.charge();
+  }
+
+  /** Returns the bytes that have become idle. */
+  #age(nowMs: number): number {
+    if (Math.abs(nowMs - this.#agedMs) < AGING_INTERVAL_MS) return 0;
+    this.#agedMs = nowMs;
+    const { recentBytes } = this.#table;
+    this.#table.age(nowMs);
+    this.charge();
+    return recentBytes - this.#table.recentBytes;
+  }
+
+  /** At most half go at a time, so that the oldest of other replicas go before the newest here. */
+  #forgetIdle(wantedBytes: number): number {
+    const { idleBytes } = this.#table;
+    this.#table.forgetIdle(Math.min(wantedBytes, idleBytes / 2));
+    this.charge();
+    return idleBytes - this.#table.idleBytes;
+  }
+}

@@ -14,6 +14,7 @@ import { runJobs } from './jobs.ts';
 import { runKeyIndex } from './key-index.ts';
 import { runManyGroups } from './many-groups.ts';
 import { manyTopics } from './many-topics.ts';
+import { runMemory, STATE_LOADS } from './memory/main.ts';
 import { ClusterNodes } from './nodes.ts';
 import { pauseLoads } from './pause-loads.ts';
 import { runPauses } from './pauses.ts';
@@ -27,7 +28,7 @@ import { runUnary } from './unary.ts';
 import { compareVersions } from './versions.ts';
 import { loopback, NamespaceWires } from './wires.ts';
 
-const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | degraded [PART… --rounds 5 --minutes 10 --compare COMMIT] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART… --percent 100] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | tiers [GB… --rounds 3 --compare COMMIT] | distance [MS… --rounds 3 --compare COMMIT] | costs [PART… --rounds 3 --compare COMMIT] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
+const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | degraded [PART… --rounds 5 --minutes 10 --compare COMMIT] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART… --percent 100] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | tiers [GB… --rounds 3 --compare COMMIT] | distance [MS… --rounds 3 --compare COMMIT] | costs [PART… --rounds 3 --compare COMMIT] | memory [KIND… --mib 512 --percent 100] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
   records   kills, freezes, cuts off and restarts each node in turn, and kills all at once, each --rounds times; how long partitions take no record, and are any lost
@@ -53,6 +54,8 @@ const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--roun
   distance  with round trips of so many ms (0, 30 and 100): the rates of producing, consuming, replicating and copying
   costs     the CPU for single features
             parts: ${Object.keys(COSTS).join(', ')}
+  memory    fills nodes of --mib with ten times the state that fits (--percent of that), and kills one; whether the others hold
+            kinds: ${Object.keys(STATE_LOADS).join(', ')}
   idle      the CPU of three empty nodes; --compare runs those of that commit beside them
   pauses    how long large work stops the event loop of a node; --compare measures the nodes of that commit instead
             loads: ${Object.keys(pauseLoads).join(', ')}`;
@@ -74,6 +77,7 @@ const MEASURES = [
   'distance',
   'costs',
   'idle',
+  'memory',
   'pauses',
   'unary',
   'tiers',
@@ -93,6 +97,7 @@ async function main(): Promise<number> {
       compare: { type: 'string' },
       minutes: { type: 'string', default: '10' },
       percent: { type: 'string', default: '100' },
+      mib: { type: 'string', default: '512' },
       gib: { type: 'string', default: '2' },
     },
   });
@@ -120,6 +125,8 @@ async function main(): Promise<number> {
       const measures = what === 'costs' ? costMeasures(loads) : distanceMeasures(loads.map(Number));
       return await compareVersions(folder, measures, Number(values.rounds ?? 3), values.compare);
     }
+    if (what === 'memory')
+      return await runMemory(folder, loads, Number(values.mib), Number(values.percent) / 100);
     if (what === 'idle') return await runIdle(folder, values.compare);
     if (what === 'tiers')
       return await runTiers(folder, loads.map(Number), Number(values.rounds ?? 3), values.compare);

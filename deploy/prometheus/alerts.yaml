@@ -92,6 +92,13 @@ groups:
 
   - name: varve-disks
     rules:
+      - alert: VarveMemoryLow
+        expr: varve_state_held_bytes / varve_state_limit_bytes >= 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its {{ $labels.memory }} memory for state."
+
       - alert: VarveDiskLow
         expr: varve_log_disk_free_bytes / varve_log_disk_size_bytes < 0.15
         for: 5m

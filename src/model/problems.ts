@@ -20,6 +20,7 @@ export const problemKinds = {
   'broker-silent': 'warning',
   'broker-degraded': 'warning',
   'broker-starved': 'warning',
+  'memory-low': 'warning',
   'disk-slow': 'warning',
   'replica-damaged': 'warning',
   'deleted-topic-waiting': 'warning',

@@ -2,6 +2,7 @@ import { accessSettings } from '../access/access-config.ts';
 import { Broker } from '../broker/broker.ts';
 import { brokerSettings } from '../broker/broker-config.ts';
 import { groupSettings } from '../broker/groups/group-config.ts';
+import { registerStateMetrics } from '../broker/monitoring/state-memory.ts';
 import { checkUnknown, type GivenSettings, parseSettings } from '../config/parse-settings.ts';
 import { lazySettingValues } from '../config/setting-values.ts';
 import { withoutUnitKeys } from '../config/unit-keys.ts';
@@ -291,7 +292,8 @@ export class Server {
       (error) => this.#fail(error),
     );
     this.#throwIfEnding();
-    const { identity } = this.#data;
+    const { identity, stateBudget } = this.#data;
+    registerStateMetrics(metrics, stateBudget);
     const metadata = await this.#openMetadata(plan, options.settings);
     this.#throwIfEnding();
     const { replica } = metadata;
@@ -331,7 +333,7 @@ export class Server {
         metadata: replica,
         events: metadata.events,
         logs,
-        stateBudget: this.#data.stateBudget,
+        stateBudget,
         logger,
         metrics,
         accessConfig: access.accessConfig,

@@ -10,6 +10,7 @@ import type {
   ListClusterEventsResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
 import { ownProblems, ownWaits } from '../monitoring/own-problems.ts';
+import { memoryProblems } from '../monitoring/state-memory.ts';
 import { describeLogDirs } from '../replicas/describe-logs.ts';
 import { type Need, onCluster, onGroup, onTopic } from './rights.ts';
 import type { Context, UseCaseTable } from './use-case.ts';
@@ -76,7 +77,10 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
       const waiting = ownWaits(context, (topic) =>
         access.shows(caller, { ...onTopic('Describe', topic), or: onCluster('Describe') }),
       );
-      return { problems: ownProblems(context, isVisible), waiting };
+      const mayName = (name: string) =>
+        isVisible(name) && access.shows(caller, onGroup('Describe', name));
+      const problems = [...ownProblems(context, isVisible), ...memoryProblems(context, mayName)];
+      return { problems, waiting };
     },
   },
   listClusterEvents: {

@@ -65,7 +65,7 @@ async function prepare(folder: string): Promise<Scene> {
   const settings = [
     ...['log.flush.stall.ms=3000', 'log.tail.cache.bytes=0', 'group.lag.interval.ms=100'],
     ...['offsets.topic.num.partitions=1', `peer.tls.ca.file=${folder}/peer/ca.crt`],
-    'transaction.max.timeout.ms=10000',
+    ...['transaction.max.timeout.ms=10000', 'state.heap.bytes=4MiB'],
     ...[`remote.storage.url=${folder}/bucket`, 'remote.storage.delete.delay.ms=1s'],
     'remote.log.manager.task.interval.ms=100',
     `access.audit.file=${folder}/audit/log`,
@@ -193,6 +193,17 @@ export const alertSuite: Suite<Scene> = {
       await admin.pauseQueue('q');
       await expectAlerts(scene, named('Paused'));
       await admin.deleteQueue('q');
+    },
+    'more postponed jobs than fit into memory': async (scene) => {
+      const { client } = scene;
+      await client.admin().createTopic({ name: 'many' });
+      await client.admin().createQueue('many', { topics: ['many'] });
+      await client.producer().sendBatch(Array(30_000).fill({ topic: 'many', value: null }));
+      const queue = client.queue('many');
+      const working = queue.run({ concurrency: 500 }, (job) => job.retry({ delayMs: 3_600_000 }));
+      await expectAlerts(scene, ['VarveMemoryLow']);
+      await Promise.all([queue.close(), working]);
+      await client.admin().deleteQueue('many');
     },
     'records that are too large': async (scene) => {
       await expectAlerts(scene, ['VarveProduceErrors'], () => sendTooLarge(scene));

@@ -128,7 +128,7 @@ export const logSettings: SettingGroup<LogConfig> = {
     default: 65_536,
     min: 1,
     max: 1_048_576,
-    doc: 'How many entries the key index of a partition collects in memory before it writes them to a file. Each takes up to 72 bytes, and a restart reads their records again.',
+    doc: 'How many entries the key index of a partition collects in memory before it writes them to a file. Each takes up to 72 bytes, and a restart reads their records again. It writes them earlier when state.off.heap.bytes is used up.',
   }),
   producerIdsMax: setting.int({
     key: 'log.producer.ids.max',

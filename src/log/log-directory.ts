@@ -15,6 +15,7 @@ import type { StateBudget } from '../model/state-budget.ts';
 import { type Metrics, readGauge } from '../telemetry/metrics.ts';
 import { timedFile } from '../telemetry/timed-file.ts';
 import { LogCleaner } from './compaction/log-cleaner.ts';
+import { newKeyWork } from './derived/key-work.ts';
 import type { KeyIndex } from './derived/keys/key-index.ts';
 import { DiskHealth } from './disk/disk-health.ts';
 import { DiskProbe } from './disk/disk-probe.ts';
@@ -189,6 +190,7 @@ export class LogDirectory {
     this.#shared = {
       config,
       budget: ports.budget,
+      keyWork: newKeyWork(),
       space,
       removeDamagedCopy: (topicId, partition) =>
         this.#retired.removeDamaged(
@@ -213,7 +215,11 @@ export class LogDirectory {
         },
       ),
       writeBehind: new WriteBehind(timers),
-      readers: new SegmentReaders({ limit: config.openSegmentsMax }, files, reporter),
+      readers: new SegmentReaders(
+        { limit: config.openSegmentsMax, pool: ports.budget.offHeap },
+        files,
+        reporter,
+      ),
       readBuffers: new ReadBuffers(),
       readAhead: new ReadAhead(clock, timers),
       writers: new WriteHandles(config.openWritersMax),

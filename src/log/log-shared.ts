@@ -1,6 +1,7 @@
 import type { Clock, FileSystem, Random, Timers } from '../env/ports.ts';
 import type { TopicId } from '../model/ids.ts';
 import type { StateBudget } from '../model/state-budget.ts';
+import type { KeyWork } from './derived/key-work.ts';
 import type { DiskHealth } from './disk/disk-health.ts';
 import type { DiskSpace } from './disk/disk-space.ts';
 import type { StallWatch } from './disk/stall-watch.ts';
@@ -27,6 +28,7 @@ export interface Checkpointable {
 export interface LogShared {
   readonly config: LogConfig;
   readonly budget: StateBudget;
+  readonly keyWork: KeyWork;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;

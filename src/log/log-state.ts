@@ -230,13 +230,14 @@ export class LogState {
 export const newDerived = (
   identity: LogIdentity,
   topicConfig: TopicLogConfig,
-  { config, budget, clock, files, timers, random, reporter }: LogShared,
+  { config, budget, keyWork, clock, files, timers, random, reporter }: LogShared,
 ): DerivedStates =>
   new DerivedStates({
     ...identity,
     topicConfig,
     config,
     budget,
+    keyWork,
     clock,
     files,
     timers,

@@ -41,6 +41,7 @@ import type { LogCheckpoint } from './format/checkpoints.ts';
 import type { EpochStart, LeaderEpochs } from './format/leader-epochs.ts';
 import type { TimedOffset } from './format/time-lookup.ts';
 import type { LogIdentity } from './log-identity.ts';
+import { LogMemory } from './log-memory.ts';
 import type { LogShared } from './log-shared.ts';
 import { type LogContent, LogState } from './log-state.ts';
 import type { AbortedBatches } from './read/aborted-batches.ts';
@@ -86,6 +87,7 @@ export class Log {
   readonly #appender: LogAppender;
   readonly #reader: LogReader;
   readonly #trimmer: LogTrimmer;
+  readonly #memory: LogMemory;
   /** The log refuses everything. */
   #isClosed = false;
   /** The log was closed cleanly, and everything is on disk. */
@@ -112,6 +114,7 @@ export class Log {
       folderIsFree: content.folderIsFree ?? Promise.resolve(),
       onFlushed: (flushedOffset) => this.onFlushed(flushedOffset),
     });
+    this.#memory = new LogMemory(topicPartition.topic, shared, this.#state, this.writer);
     this.#appender = new LogAppender(folder, shared, this.#state);
     this.#reader = new LogReader(this, shared, this.#state);
     this.#trimmer = new LogTrimmer(
@@ -416,6 +419,7 @@ export class Log {
     }
     const outcome = this.#appender.append(records, epoch, origin, this.#state.config, content);
     if (outcome.ok && !outcome.duplicate) this.#shared.flusher.schedule(this.writer);
+    this.#memory.charge();
     return outcome;
   }
 
@@ -464,6 +468,7 @@ export class Log {
     if (this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null || this.#state.isTruncating) return;
     if (this.#state.active === undefined || this.#state.active.isEmpty) return;
     this.#appender.closeActive();
+    this.#memory.charge();
     this.#shared.flusher.schedule(this.writer);
   }
 
@@ -507,6 +512,7 @@ export class Log {
       // The active segment is next, but its times came from headers. They can be rebuilt only once
       // it is closed.
       if (this.#state.hasOpenClaims && before >= active!.baseOffset) this.roll();
+      this.#memory.charge();
     });
   }
 
@@ -713,6 +719,7 @@ export class Log {
    */
   async close({ isInHurry = false }: { readonly isInHurry?: boolean } = {}): Promise<void> {
     this.#isClosed = true;
+    this.#memory.release();
     const stopped = this.#state.derived.stop();
     await this.writer.run(async () => {
       if (this.#state.isReleased) return;
@@ -740,6 +747,7 @@ export class Log {
   /** Waits for running work and closes the files without writing. */
   async abandon(): Promise<void> {
     this.#isClosed = true;
+    this.#memory.release();
     await Promise.all([this.writer.abandon(), this.#state.derived.stop()]);
   }
 

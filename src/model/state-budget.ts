@@ -46,7 +46,8 @@ export class StatePool {
     if (bytes === 0) pool.release(holder);
     else if (before === 0) pool.reserve(holder, [holder.kind, holder.name], bytes);
     else pool.resize(holder, bytes);
-    if (bytes > before && this.freeBytes < 0) this.#evictSoon();
+    // A cache may give way in steps, so each of them is followed by another look.
+    if ((bytes > before || holder.isCache) && this.freeBytes < 0) this.#evictSoon();
   }
 
   release(holder: StateHolder): void {
@@ -70,6 +71,15 @@ export class StatePool {
     return this.#held.usedBytes(owner);
   }
 
+  /** The share that a kind takes of the room for caches. */
+  cacheShareOf(kind: string): number {
+    const roomBytes = Math.max(
+      this.limitBytes - this.heldBytes(),
+      MIN_CACHE_SHARE * this.limitBytes,
+    );
+    return this.#caches.usedBytes([kind]) / roomBytes;
+  }
+
   /** With caches. */
   bytesByKind(): Map<string, number> {
     const kinds = this.#held.bytesBelow([]);
@@ -90,6 +100,7 @@ export class StatePool {
     if (this.#isEvictionDue) return;
     this.#isEvictionDue = true;
     this.#defer(() => {
+      const { freeBytes } = this;
       try {
         const targetBytes = (1 - EVICTION_MARGIN) * this.limitBytes;
         shrink(this.#held, targetBytes);
@@ -98,6 +109,7 @@ export class StatePool {
       } finally {
         this.#isEvictionDue = false;
       }
+      if (this.freeBytes < 0 && this.freeBytes > freeBytes) this.#evictSoon();
     });
   }
 }

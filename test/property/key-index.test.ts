@@ -35,6 +35,8 @@ class KeyIndexRun {
       keyMemtableEntries: random.pick([4, 30, 300]),
       cleanerBackoffMs: 300,
     };
+    // Memtables are then sealed early, and filters folded.
+    if (seed % 4 === 0) world.limits = { offHeapBytes: 300 };
     world.topicConfig = {
       ...world.topicConfig,
       ...(this.#isTable

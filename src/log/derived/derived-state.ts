@@ -9,6 +9,7 @@ import type { LogIdentity } from '../log-identity.ts';
 import type { LogReports } from '../log-reports.ts';
 import type { LogReadOutcome, ReadPurpose } from '../read/read-types.ts';
 import type { TopicLogConfig } from '../topic-config.ts';
+import type { KeyWork } from './key-work.ts';
 import type { Snapshot } from './snapshot-files.ts';
 
 /**
@@ -86,6 +87,7 @@ export interface DerivedContext extends LogIdentity {
   readonly topicConfig: TopicLogConfig;
   readonly config: LogConfig;
   readonly budget: StateBudget;
+  readonly keyWork: KeyWork;
   readonly clock: Clock;
   readonly files: FileSystem;
   readonly timers: Timers;

@@ -1,6 +1,9 @@
 import { crc32c } from '../../codec/crc32c.ts';
 import { assert } from '../../model/assert.ts';
 
+/** Small, because spare room counts against the memory for indexes. */
+const GROWTH = 1.25;
+
 /**
  * Index entries of one size, in memory exactly as in their file. Saving writes a slice of the
  * bytes, and loading keeps them.
@@ -43,7 +46,8 @@ export class EntryTable {
   /** Adds an empty entry and returns its position in `view`. */
   push(): number {
     const at = this.sizeInBytes;
-    if (at + this.entryBytes > this.#bytes.length) this.#grow();
+    if (at + this.entryBytes > this.#bytes.length)
+      this.#resize(Math.ceil(this.#count * GROWTH) + 16);
     this.#count++;
     return at;
   }
@@ -64,9 +68,14 @@ export class EntryTable {
     return this.#crc;
   }
 
-  #grow(): void {
-    const bytes = new Uint8Array(Math.max(this.entryBytes * 16, this.#bytes.length * 2));
-    bytes.set(this.#bytes);
+  /** Frees the spare room. */
+  shrink(): void {
+    this.#resize(this.#count);
+  }
+
+  #resize(capacity: number): void {
+    const bytes = new Uint8Array(capacity * this.entryBytes);
+    bytes.set(this.bytesFrom(0));
     this.#bytes = bytes;
     this.#view = new DataView(bytes.buffer);
   }

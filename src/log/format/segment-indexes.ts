@@ -3,6 +3,9 @@ import { firstBeyond } from './entry-table.ts';
 import { OffsetIndex } from './offset-index.ts';
 import { TimeIndex } from './time-index.ts';
 
+/** Thinning stops at this mean distance of entries, which a read may have to walk. */
+const MAX_GAP_BYTES = 1024 * 1024;
+
 /** The content of both index files of a segment. */
 export interface IndexContent {
   readonly offsets: Uint8Array;
@@ -40,6 +43,43 @@ export class SegmentIndexes {
 
   get isEmpty(): boolean {
     return this.offsets.count === 0 && this.times.count === 0;
+  }
+
+  get memoryBytes(): number {
+    return this.offsets.table.view.byteLength + this.times.table.view.byteLength;
+  }
+
+  get canThin(): boolean {
+    const { count } = this.offsets;
+    return count >= 4 && this.lastIndexedPosition / count <= MAX_GAP_BYTES / 2;
+  }
+
+  /**
+   * A copy with about half the entries, evenly spread. It finds the same batches after a longer
+   * walk. Each offset entry keeps the time entry of its batch, on which `truncateTo` relies.
+   */
+  thinned(): SegmentIndexes {
+    const { offsets, times } = this;
+    const thin = new SegmentIndexes(this.baseOffset);
+    const keepTime = (at: number): void => {
+      if (at >= 0) thin.times.maybeAppend(times.timestampAt(at), times.offsetAt(at));
+    };
+    const gapBytes = (2 * this.lastIndexedPosition) / offsets.count;
+    for (let at = 0, time = -1; at < offsets.count; at++) {
+      const position = offsets.positionAt(at);
+      if (position - thin.lastIndexedPosition < gapBytes && at < offsets.count - 1) continue;
+      const lastOffset = offsets.offsetAt(at);
+      thin.offsets.append(lastOffset, position);
+      while (time + 1 < times.count && times.offsetAt(time + 1) <= lastOffset) time++;
+      keepTime(time);
+    }
+    keepTime(times.count - 1);
+    thin.offsets.table.shrink();
+    thin.times.table.shrink();
+    thin.isTimeProved = this.isTimeProved;
+    thin.#maxTimestampMs = this.#maxTimestampMs;
+    thin.#maxTimestampOffset = this.#maxTimestampOffset;
+    return thin;
   }
 
   get maxTimestampMs(): number {
@@ -114,8 +154,18 @@ export class SegmentIndexes {
    * entry must be added again.
    */
   truncateTo(position: number, endOffset: Offset): void {
-    this.offsets.truncateTo(position);
-    this.times.truncateTo(endOffset);
+    const { offsets, times } = this;
+    const { count } = offsets;
+    offsets.truncateTo(position);
+    times.truncateTo(endOffset);
+    // The time entry of a removed offset entry would hide the smaller timestamps before it from
+    // the entries that fill the gap.
+    if (offsets.count < count)
+      times.truncateTo(
+        offsets.count === 0
+          ? this.baseOffset
+          : ((offsets.offsetAt(offsets.count - 1) + 1) as Offset),
+      );
     this.#maxTimestampMs = -1;
     this.#maxTimestampOffset = this.baseOffset;
     this.#resetMaxTimestamp();

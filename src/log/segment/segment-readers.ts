@@ -1,9 +1,11 @@
 import type { File, FileSystem } from '../../env/ports.ts';
+import type { StateHolder, StatePool } from '../../model/state-budget.ts';
 import { IndexMismatchError } from '../disk/disk-health.ts';
 import type { SegmentIndexes } from '../format/segment-indexes.ts';
 import type { Damage } from '../format/segment-inspection.ts';
 import type { LogReports } from '../log-reports.ts';
 import { loadIndexes, rebuildIndexes } from './index-files.ts';
+import { indexHolder } from './index-memory.ts';
 import { ReadEnds } from './read-ends.ts';
 import type { Segment } from './segment.ts';
 
@@ -15,7 +17,11 @@ export interface OpenSegment {
 }
 
 interface Entry {
-  readonly opened: Promise<OpenSegment>;
+  /** Resolves when `open` is set. */
+  readonly opened: Promise<void>;
+  /** Replaced when its indexes are thinned. Running reads keep the old one. */
+  open?: OpenSegment;
+  readonly holder: StateHolder;
   users: number;
   /** Removed from the table. The last user closes the file. */
   isRetired: boolean;
@@ -24,6 +30,8 @@ interface Entry {
 export interface SegmentReadersSettings {
   /** How many segments stay open. Segments in use may exceed it. */
   readonly limit: number;
+  /** Charged with the indexes of finished segments. */
+  readonly pool: StatePool;
 }
 
 /**
@@ -92,9 +100,10 @@ export class SegmentReaders {
   ): Promise<void> {
     const swapped = Promise.withResolvers<void>();
     const opened = swapped.promise.then(() => this.#open(fresh, indexIntervalBytes));
+    const entry = this.#newEntry(fresh, opened);
     // Without a reader its rejection would be unhandled.
-    opened.catch(() => {});
-    const entry: Entry = { opened, users: 1, isRetired: false };
+    entry.opened.catch(() => {});
+    entry.users++;
     this.#entries.set(fresh, entry);
     // Waits for files that are being opened, as their names are about to belong to another file.
     for (const segment of old) await this.#entries.get(segment)?.opened.catch(() => {});
@@ -115,22 +124,40 @@ export class SegmentReaders {
     for (const [segment, entry] of this.#entries) this.#closeIfIdle(segment, entry);
   }
 
+  /** Charges the indexes of an open segment, once its log no longer holds them. */
+  charge(segment: Segment): void {
+    const entry = this.#entries.get(segment);
+    if (entry?.open !== undefined && segment.indexes === null)
+      this.#settings.pool.charge(entry.holder, entry.open.indexes.memoryBytes);
+  }
+
+  /** To close a segment instead of thinning its indexes would make each read load them again. */
+  #newEntry(segment: Segment, opening: Promise<OpenSegment>): Entry {
+    const take = (open: OpenSegment): void => {
+      entry.open = open;
+      this.charge(segment);
+    };
+    const thin = (): void => take({ ...entry.open!, indexes: entry.open!.indexes.thinned() });
+    const holder = indexHolder(this.#settings.pool, () => entry.open?.indexes, thin);
+    const entry: Entry = { opened: opening.then(take), holder, users: 0, isRetired: false };
+    return entry;
+  }
+
   async #useOnce<T>(
     segment: Segment,
     indexIntervalBytes: number,
     work: (open: OpenSegment) => Promise<T>,
   ): Promise<T> {
-    const entry = this.#entries.get(segment) ?? {
-      opened: this.#open(segment, indexIntervalBytes),
-      users: 0,
-      isRetired: false,
-    };
+    const entry =
+      this.#entries.get(segment) ??
+      this.#newEntry(segment, this.#open(segment, indexIntervalBytes));
     this.#entries.delete(segment);
     this.#entries.set(segment, entry);
     entry.users++;
     this.#closeSurplus();
     try {
-      return await work(await entry.opened);
+      await entry.opened;
+      return await work(entry.open!);
     } catch (error) {
       // The file may not have opened, or its index may be wrong. The next reader opens it again.
       if (this.#entries.get(segment) === entry) this.#retire(segment, entry);
@@ -186,13 +213,15 @@ export class SegmentReaders {
 
   #retire(segment: Segment, entry: Entry): void {
     entry.isRetired = true;
+    this.#settings.pool.release(entry.holder);
     this.#entries.delete(segment);
   }
 }
 
 async function close(entry: Entry): Promise<void> {
   try {
-    await (await entry.opened).file.close();
+    await entry.opened;
+    await entry.open!.file.close();
   } catch {
     // The file may never have opened, and a file that is only read can lose nothing.
   }

@@ -188,8 +188,9 @@ export class LogTrimmer {
     });
     segment.isFinished = false;
     segment.indexes = indexes;
-    segment.savedOffsetEntries = Math.min(segment.savedOffsetEntries, indexes.offsets.count);
-    segment.savedTimeEntries = Math.min(segment.savedTimeEntries, indexes.times.count);
+    // The files are written anew: after thinning they may have other entries, also before the end.
+    segment.savedOffsetEntries = 0;
+    segment.savedTimeEntries = 0;
     segment.indexCheckpoint = NO_INDEX;
     const { position, baseOffset: endOffset } = batch;
     // The first removed record may have stood in for the marker of its epoch.

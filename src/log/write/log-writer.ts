@@ -244,6 +244,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
       const isComplete = segment.queue.length === 0 && segment.syncedBytes === segment.sizeInBytes;
       if (segment === state.active || segment.isFinished || !isComplete) continue;
       await this.disk.finish(segment, state.epochs.format());
+      this.#shared.readers.charge(segment);
       this.#shared.checkpoints.changed(this);
     }
   }

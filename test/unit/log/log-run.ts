@@ -69,6 +69,8 @@ export class LogRun {
       journalCommitMaxBytes: this.#random.pick([131_072, 131_072, 300, 0]),
       journalBytes: this.#random.pick([500, 5000, 100_000]),
     };
+    // Indexes are then thinned all the time.
+    if (seed % 3 === 0) this.world.limits = { offHeapBytes: 50 };
   }
 
   async go(steps: number): Promise<void> {

@@ -33,6 +33,7 @@ export interface WriteTarget {
   readonly random: Random;
   readonly folder: string;
   readonly signal: AbortSignal;
+  readonly maxFilterBytes: number;
 }
 
 /**
@@ -49,7 +50,7 @@ export async function writeKeyFile(
   const file = await files.open(`${path}.tmp`, 'create');
   try {
     await file.truncate(0);
-    const blocks = new BlockBuilder(source, random.uint32());
+    const blocks = new BlockBuilder(source, random.uint32(), target.maxFilterBytes);
     let position = 0;
     for (let isLast = false; !isLast; ) {
       signal.throwIfAborted();
@@ -93,7 +94,7 @@ class BlockBuilder {
   readonly #lastHash = Entries.allocate(1);
   #takenBlocks = 0;
 
-  constructor(source: SortedSource, salt: number) {
+  constructor(source: SortedSource, salt: number, maxFilterBytes: number) {
     const blockCount = blockCountOf(source.count);
     const chunkBlocks = Math.min(CHUNK_BLOCKS, blockCount + 1);
     this.#source = source;
@@ -107,7 +108,7 @@ class BlockBuilder {
       count: 0,
       hashCount: 0,
       firsts: Entries.allocate(blockCount),
-      filter: BloomFilter.forCount(source.hashCount),
+      filter: BloomFilter.forCount(source.hashCount, maxFilterBytes),
     };
   }
 

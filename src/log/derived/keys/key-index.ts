@@ -1,13 +1,17 @@
 import { CorruptError } from '../../../codec/reader.ts';
 import { delay, nextTurn, orAbort } from '../../../env/abortable.ts';
+import type { Semaphore } from '../../../env/concurrency.ts';
 import { partitionName } from '../../../model/ids.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
 import { splitBatches } from '../../../records/validate-batch.ts';
 import type { DerivedContext, LiveLog } from '../derived-state.ts';
 import type { KeyFile } from './key-file.ts';
 import { closeAll, lastSeededFile, loadChain } from './key-file-chain.ts';
-import { writeKeyFile } from './key-file-writer.ts';
+import type { KeyFileRange } from './key-file-format.ts';
+import { type SortedSource, writeKeyFile } from './key-file-writer.ts';
+import { FILTER_SHARE, KeyMemory } from './key-memory.ts';
 import { KeyTables } from './key-tables.ts';
+import type { Memtable } from './memtable.ts';
 import { findRemovedBatches } from './removed-batches.ts';
 import { MergeSource, memtableSource } from './sorted-sources.ts';
 
@@ -32,6 +36,7 @@ const READ_BYTES = 256 * 1024;
 export class KeyIndex {
   readonly #context: DerivedContext;
   readonly #log: LiveLog;
+  readonly #memory: KeyMemory;
   /** The files that a merge reads. */
   readonly #inUse = new WeakSet<KeyFile>();
   readonly #damaged = new Set<string>();
@@ -47,6 +52,7 @@ export class KeyIndex {
   constructor(context: DerivedContext, log: LiveLog, after?: Promise<void>) {
     this.#context = context;
     this.#log = log;
+    this.#memory = new KeyMemory(context.budget.offHeap, context.topicPartition.topic, this);
     this.#running = after?.then(() => this.#run()) ?? this.#run();
   }
 
@@ -67,8 +73,9 @@ export class KeyIndex {
     const tables = this.#tables;
     // An index that is behind reads the batch from the log later.
     if (tables?.endOffset !== batch.baseOffset) return;
-    if (tables.sealed.length >= MAX_SEALED) this.wake();
+    if (this.#mustWait(tables)) this.wake();
     else if (tables.add(batch)) this.wake();
+    else this.#memory.chargeMemtables();
   }
 
   /** Lets the newest entries become a file, too. */
@@ -129,10 +136,13 @@ export class KeyIndex {
 
   /** Loads the tables, and works for them until `signal` fires. */
   async #live(signal: AbortSignal): Promise<void> {
-    const { config, random, reporter } = this.#context;
+    const { config, random, reporter, keyWork } = this.#context;
     if (this.#log.localStartOffset > this.#log.logStartOffset) await this.#awaitSeeded(signal);
     const { tombstoneDrops } = this.#log;
-    const files = await loadChain(this.#context, this.#log, this.#damaged);
+    const files = await keyWork.loads.run(
+      () => loadChain(this.#context, this.#log, this.#damaged),
+      signal,
+    );
     this.#damaged.clear();
     const tables = new KeyTables(files, {
       seed: files[0]?.footer.seed ?? [random.uint32(), random.uint32()],
@@ -146,13 +156,14 @@ export class KeyIndex {
       },
     });
     if (!signal.aborted) this.#tables = tables;
+    this.#memory.chargeAll();
     const jobs = [
       this.#catchUp(tables, tombstoneDrops, signal),
       this.#flush(tables, signal),
       this.#expire(tables, signal),
       // A large merge takes long, and small files must not pile up meanwhile.
-      this.#merge(tables, signal, (level) => level <= 1),
-      this.#merge(tables, signal, (level) => level > 1),
+      this.#merge(tables, signal, keyWork.smallMerges, (level) => level <= 1),
+      this.#merge(tables, signal, keyWork.largeMerges, (level) => level > 1),
     ];
     await Promise.all(
       jobs.map((job) => job.catch((error: unknown) => this.#failed(error, signal))),
@@ -180,7 +191,7 @@ export class KeyIndex {
     const log = this.#log;
     let drops = dropsAtLoad;
     while (!signal.aborted) {
-      if (tables.endOffset >= log.logEndOffset || tables.sealed.length >= MAX_SEALED) {
+      if (tables.endOffset >= log.logEndOffset || this.#mustWait(tables)) {
         await this.#sleep();
         continue;
       }
@@ -203,6 +214,7 @@ export class KeyIndex {
         if (batch.nextOffset > tables.endOffset && tables.add(batch)) this.wake();
       }
       read.release?.();
+      this.#memory.chargeMemtables();
       // Recent batches come from memory, without a turn of the event loop.
       await nextTurn(this.#context.timers);
     }
@@ -210,14 +222,14 @@ export class KeyIndex {
 
   /** A file holds only records that no election, and no power cut, takes out of this log. */
   async #flush(tables: KeyTables, signal: AbortSignal): Promise<void> {
-    const log = this.#log;
+    const { flushes } = this.#context.keyWork;
     while (!signal.aborted) {
-      const [memtable] = tables.sealed;
-      if (memtable === undefined) await this.#sleep();
-      else if (memtable.endOffset > Math.min(log.highWatermark, log.durableOffset)) {
+      // No variable holds the memtable: it would stay in memory while this loop sleeps.
+      if (tables.sealed.length === 0) await this.#sleep();
+      else if (!this.#isSafe(tables.sealed[0]!)) {
         await delay(SAFE_CHECK_MS, this.#context.timers, signal);
       } else {
-        const { baseOffset, endOffset, lastEpoch } = memtable;
+        const { baseOffset, endOffset, lastEpoch } = tables.sealed[0]!;
         const range = {
           topicId: this.#context.topicId,
           seed: tables.seed,
@@ -227,7 +239,10 @@ export class KeyIndex {
           level: 0,
         };
         tables.flushed(
-          await writeKeyFile({ ...this.#context, signal }, range, memtableSource(memtable)),
+          await flushes.run(
+            () => this.#write(range, memtableSource(tables.sealed[0]!), signal),
+            signal,
+          ),
         );
         this.wake();
       }
@@ -237,41 +252,49 @@ export class KeyIndex {
   async #merge(
     tables: KeyTables,
     signal: AbortSignal,
+    permits: Semaphore,
     isOwn: (level: number) => boolean,
   ): Promise<void> {
-    const log = this.#log;
+    const due = () => mergeable(tables.files.filter(({ footer }) => isOwn(footer.level)));
     while (!signal.aborted) {
-      const parts = mergeable(tables.files.filter(({ footer }) => isOwn(footer.level)));
-      if (parts === undefined) {
-        await this.#sleep();
-        continue;
-      }
-      for (const part of parts) this.#inUse.add(part);
-      const { baseOffset, level } = parts[0]!.footer;
-      const { topicId, seed, endOffset, lastEpoch } = parts.at(-1)!.footer;
-      const range = { topicId, seed, baseOffset, endOffset, lastEpoch, level: level + 1 };
-      const isTable = log.config.keyIndex === 'table';
-      // A table takes no transactions, so its newest entry always counts.
-      const compacted = {
-        from: baseOffset,
-        to: isTable ? 0 : Math.min(endOffset, log.compactedTo),
-      };
-      const source = new MergeSource(parts, {
-        isRemoved: await findRemovedBatches(log, compacted, this.#context.timers, signal),
-        from: log.logStartOffset,
-        idsFrom: log.compactedTo,
-        newestOnlyBefore: isTable ? Number.POSITIVE_INFINITY : compacted.to,
-      });
-      try {
-        tables.merged(parts, await writeKeyFile({ ...this.#context, signal }, range, source));
-      } catch (error) {
-        if (error instanceof CorruptError) await tables.findDamage(parts);
-        throw error;
-      }
-      this.wake();
-      await closeAll(parts);
-      for (const { path } of parts) await this.#context.files.removeFile(path);
+      if (due() === undefined) await this.#sleep();
+      else await permits.run(() => this.#mergeFiles(tables, due(), signal), signal);
     }
+  }
+
+  /** @param parts undefined if retention has removed one during the wait for a permit */
+  async #mergeFiles(
+    tables: KeyTables,
+    parts: readonly KeyFile[] | undefined,
+    signal: AbortSignal,
+  ): Promise<void> {
+    if (parts === undefined) return;
+    const log = this.#log;
+    for (const part of parts) this.#inUse.add(part);
+    const { baseOffset, level } = parts[0]!.footer;
+    const { topicId, seed, endOffset, lastEpoch } = parts.at(-1)!.footer;
+    const range = { topicId, seed, baseOffset, endOffset, lastEpoch, level: level + 1 };
+    const isTable = log.config.keyIndex === 'table';
+    // A table takes no transactions, so its newest entry always counts.
+    const compacted = {
+      from: baseOffset,
+      to: isTable ? 0 : Math.min(endOffset, log.compactedTo),
+    };
+    const source = new MergeSource(parts, {
+      isRemoved: await findRemovedBatches(log, compacted, this.#context.timers, signal),
+      from: log.logStartOffset,
+      idsFrom: log.compactedTo,
+      newestOnlyBefore: isTable ? Number.POSITIVE_INFINITY : compacted.to,
+    });
+    try {
+      tables.merged(parts, await this.#write(range, source, signal));
+    } catch (error) {
+      if (error instanceof CorruptError) await tables.findDamage(parts);
+      throw error;
+    }
+    this.wake();
+    await closeAll(parts);
+    for (const { path } of parts) await this.#context.files.removeFile(path);
   }
 
   /** Removes the files whose records retention has deleted. */
@@ -287,17 +310,34 @@ export class KeyIndex {
         continue;
       }
       tables.files = tables.files.slice(1);
+      this.#memory.chargeAll();
       await oldest.close();
       await this.#context.files.removeFile(oldest.path);
     }
+  }
+
+  #write(range: KeyFileRange, source: SortedSource, signal: AbortSignal): Promise<KeyFile> {
+    const maxFilterBytes = FILTER_SHARE * this.#context.budget.offHeap.limitBytes;
+    return writeKeyFile({ ...this.#context, signal, maxFilterBytes }, range, source);
+  }
+
+  #isSafe({ endOffset }: Memtable): boolean {
+    return endOffset <= Math.min(this.#log.highWatermark, this.#log.durableOffset);
+  }
+
+  /** Whether the tables take no batch before their oldest memtable is a file. */
+  #mustWait({ sealed }: KeyTables): boolean {
+    if (sealed.length === 0) return false;
+    return sealed.length >= MAX_SEALED || (this.#memory.isOverrun && this.#isSafe(sealed[0]!));
   }
 
   #sleep(): Promise<void> {
     return new Promise((resolve) => this.#wakers.push(resolve));
   }
 
-  /** Lets the work in the background look whether there is something to do. */
+  /** Charges the tables, and lets the work in the background look for something to do. */
   wake(): void {
+    this.#memory.chargeAll();
     for (const wake of this.#wakers.splice(0)) wake();
   }
 }

@@ -74,6 +74,12 @@ export class KeyTables {
     return this.sealed.reduce((sum, { count }) => sum + count, inFiles + this.#active.count);
   }
 
+  get memtableBytes(): number {
+    let bytes = this.#active.memoryBytes;
+    for (const { memoryBytes } of this.sealed) bytes += memoryBytes;
+    return bytes;
+  }
+
   hashOfKey(key: Uint8Array, into: Hash = new Uint32Array(4)): Hash {
     keyHash(key, this.seed, into);
     return into;

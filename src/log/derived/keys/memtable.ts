@@ -28,6 +28,13 @@ export class Memtable {
     this.endOffset = baseOffset;
   }
 
+  /** 0 while it is empty, as sealing it would free nothing. */
+  get memoryBytes(): number {
+    return this.count === 0
+      ? 0
+      : this.#previous.length * (ENTRY_BYTES + 3 * Int32Array.BYTES_PER_ELEMENT);
+  }
+
   // Hot path: called for each record. Pointers rise from call to call.
   add(hash: Hash, pointer: Pointer): void {
     if (this.count === this.#previous.length) this.#grow();

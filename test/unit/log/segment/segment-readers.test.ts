@@ -7,6 +7,7 @@ import { Segment } from '../../../../src/log/segment/segment.ts';
 import { readSegment } from '../../../../src/log/segment/segment-read.ts';
 import { SegmentReaders } from '../../../../src/log/segment/segment-readers.ts';
 import { offset } from '../../../../src/model/ids.ts';
+import { StatePool } from '../../../../src/model/state-budget.ts';
 import { noMetrics } from '../../../../src/telemetry/no-metrics.ts';
 import { countOpen } from '../count-open.ts';
 import { flip, INTERVAL_BYTES, writeSegment } from '../segment-world.ts';
@@ -16,7 +17,11 @@ const quiet = new LogReports({ info: () => {}, warn: () => {}, error: () => {} }
 async function world(limit: number) {
   const written = await writeSegment(5);
   const count = countOpen(written.files);
-  const readers = new SegmentReaders({ limit }, written.files, quiet);
+  const readers = new SegmentReaders(
+    { limit, pool: new StatePool(1e9, () => {}) },
+    written.files,
+    quiet,
+  );
   const use = <T>(segment: Segment, work: (file: File) => Promise<T>): Promise<T> =>
     readers.use(segment, INTERVAL_BYTES, ({ file }) => work(file));
   return { ...written, readers, count, use };

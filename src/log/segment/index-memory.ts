@@ -1,0 +1,27 @@
+import type { StateHolder, StatePool } from '../../model/state-budget.ts';
+import type { SegmentIndexes } from '../format/segment-indexes.ts';
+
+const KIND = 'segment-indexes';
+/** Thinning is not undone, so indexes keep this share when other caches grow for a while. */
+const KEPT_SHARE = 0.25;
+
+/**
+ * The holder of a segment's indexes, which give way by losing half their entries.
+ *
+ * @param thin replaces the indexes by thinned ones, now or soon, and charges those
+ */
+export const indexHolder = (
+  pool: StatePool,
+  indexes: () => SegmentIndexes | null | undefined,
+  thin: () => void,
+): StateHolder => ({
+  kind: KIND,
+  name: '',
+  isCache: true,
+  giveWay() {
+    const current = indexes();
+    if (!current?.canThin || pool.cacheShareOf(KIND) <= KEPT_SHARE) return 0;
+    thin();
+    return current.memoryBytes / 2;
+  },
+});

@@ -2,6 +2,7 @@ import type { TopicId } from '../model/ids.ts';
 import {
   type Assignment,
   type AssignmentEpochs,
+  assignmentOf,
   filterAssignment,
   hasPartition,
   noPartitions,
@@ -25,10 +26,41 @@ export function reconcile(
 ): MemberAssignment | undefined {
   const { memberEpoch, state, pendingRevocation } = member;
   if (state === 'stable' && memberEpoch === group.targetEpoch) return undefined;
-  if (state === 'unrevoked' && ownsAny(owned, pendingRevocation)) return undefined;
+  if (state === 'unrevoked' && ownsAny(owned, pendingRevocation))
+    return whileRevoking(group, member, owned);
   // Each confirmed revocation is an epoch of its own, until the member reaches that of the target.
   const epoch = state === 'unrevoked' ? memberEpoch + 1 : memberEpoch;
   const next = nextAssignment(group, member, epoch, owned);
+  if (isSameState(member, next)) return undefined;
+  return { ...next, assignmentEpochs: assignmentEpochs(member, next) };
+}
+
+/**
+ * One long handler must not leave other partitions unread. So a member that still works on a revoked
+ * partition frees those that it has given up, and gets those of its target that have no owner. Its
+ * epoch stays, and with it the deadline of the revocation.
+ */
+function whileRevoking(
+  group: ModernGroup,
+  member: ModernMember,
+  owned: readonly TopicPartitions[] | null,
+): MemberAssignment | undefined {
+  // Only members with a stream state a session timeout, and only their lists are known to follow
+  // from the newest assignment. A Kafka client may be about to read a partition that it omits.
+  if (member.sessionTimeoutMs === undefined) return undefined;
+  const { state, memberEpoch } = member;
+  const kept = owned === null ? member.pendingRevocation : assignmentOf(owned);
+  const pendingRevocation = filterAssignment(member.pendingRevocation, (topicId, partition) =>
+    hasPartition(kept, topicId, partition),
+  );
+  const free = filterAssignment(
+    group.targets.get(member.memberId) ?? noPartitions,
+    (topicId, partition) => group.owners.get(topicId)?.get(partition) === undefined,
+  );
+  const assigned = assignmentOf(
+    [...member.assigned, ...free].map(([topicId, partitions]) => ({ topicId, partitions })),
+  );
+  const next = { ...epochs(member, memberEpoch), state, assigned, pendingRevocation };
   if (isSameState(member, next)) return undefined;
   return { ...next, assignmentEpochs: assignmentEpochs(member, next) };
 }
@@ -44,7 +76,7 @@ function assignmentEpochs(
     found.set(topicId, ofTopic);
     const had = new Set(member.assigned.get(topicId));
     for (const partition of partitions) {
-      const isNew = !had.has(partition);
+      const isNew = !had.has(partition) && !hasPartition(pendingRevocation, topicId, partition);
       ofTopic.set(partition, isNew ? memberEpoch : assignmentEpochOf(member, topicId, partition));
     }
   }

@@ -149,6 +149,8 @@ const kinds: Kind[] = [
       announceAboveBytes: int32,
       sendAnnounced: fc.boolean(),
       pullAboveBytes: int32,
+      windowBytes: int64,
+      windowUpdates: some(fc.record({ topic: text, partition: int32, bytes: int64 })),
     }),
   },
   {
@@ -171,6 +173,7 @@ const kinds: Kind[] = [
           nextOffset: fc.maxSafeNat(),
           chargedBytes: int64,
           announcedBytes: int32,
+          hasWindow: fc.boolean(),
         }),
       ),
     }),

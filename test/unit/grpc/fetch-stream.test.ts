@@ -40,6 +40,7 @@ test('batches are sent with the offsets of their partition and the correlation i
       nextOffset: 3,
       chargedBytes: client.bytes,
       announcedBytes: 0,
+      hasWindow: false,
       pieces: 1,
     },
     {
@@ -56,9 +57,26 @@ test('batches are sent with the offsets of their partition and the correlation i
       nextOffset: 0,
       chargedBytes: 0,
       announcedBytes: 0,
+      hasWindow: false,
       pieces: 0,
     },
   ]);
+});
+
+test('a position is read up to its window, and each update that reopens it gets a response', async () => {
+  const grpc = await withRecords(3);
+  const { length: bytes } = makeBatch({ valueBytes: 20 });
+  const client = grpc.fetch();
+  client.send({ 0: 0 }, { windowBytes: 2 * bytes, maxPartitionBytes: 1 });
+  for (const count of [1, 2]) {
+    await client.received(count);
+    const windowUpdates = [0, 9].map((partition) => ({ topic: 't', partition, bytes }));
+    client.send({}, { windowUpdates });
+  }
+  await client.received(3);
+  expect(client.partitions).toMatchObject(
+    [2 * bytes, bytes, 0].map((chargedBytes) => ({ chargedBytes, hasWindow: true })),
+  );
 });
 
 test('what arrives later is sent without being asked for', async () => {

@@ -179,6 +179,7 @@ export type {
   SubscribeOptions,
 } from './api/event-store.ts';
 export type {
+  ErrorChoice,
   GroupConsumer,
   GroupConsumerOptions,
   Handler,

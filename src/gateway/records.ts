@@ -1,7 +1,7 @@
 import type { ConsumerRecord } from '../client/api/records.ts';
 import { type BatchSource, RecordPuller } from '../client/consumer/consumer-pullers.ts';
-import type { FetchedBatch } from '../client/consumer/fetch-buffer.ts';
 import type { Fetcher } from '../client/consumer/fetcher.ts';
+import type { FetchedBatch } from '../client/consumer/lane.ts';
 import type { Failure } from '../client/consumer/pull-iterator.ts';
 import { RecordDecoder } from '../client/consumer/record-decoder.ts';
 import type { Timers } from '../env/ports.ts';
@@ -36,7 +36,7 @@ export class RecordCache {
   /** The permit of the call that takes records. */
   #permit: Permit | undefined;
   /** The next batch, while it waits for a permit. */
-  #next: (FetchedBatch & { readonly generation: number }) | undefined;
+  #next: FetchedBatch | undefined;
   /** The memory that the last response and the rest of its batch keep. */
   #responseBytes = 0;
 
@@ -86,7 +86,8 @@ export class RecordCache {
   }
 
   #begin(): RecordPuller<Uint8Array, Uint8Array> {
-    const source = { ...this.#source, take: () => this.#takeBatch() };
+    // A turn is a whole batch here, as a permit covers only one.
+    const source = { ...this.#source, putBack: undefined, take: () => this.#takeBatch() };
     return new RecordPuller(source, new RecordDecoder({}, MAX_DECOMPRESSED_BYTES));
   }
 
@@ -97,7 +98,7 @@ export class RecordCache {
     const next = kept && kept.generation === kept.reader.generation ? kept : this.#source.take();
     if (next === undefined) return undefined;
     if (!this.#permit!.tryTake(responseBytesOf(next))) {
-      this.#next = { ...next, generation: next.reader.generation };
+      this.#next = next;
       return undefined;
     }
     return next;

@@ -354,6 +354,7 @@ test.concurrent('the programs of the guides on records run in their order', asyn
     run(example('src/manual/guides/read.md', 'Read records')),
     run(example('src/manual/guides/groups.md', 'Share the work in a group'), 1),
     run(example('src/manual/guides/groups.md', 'Work on many records at a time'), 1),
+    run(example('src/manual/guides/groups.md', 'Retry a record, or set it aside'), 1),
     run(example('src/manual/guides/replay.md', 'Replay a topic'), 2),
     run(example('src/manual/guides/projections.md', 'Keep a state')),
   ]);
@@ -361,6 +362,7 @@ test.concurrent('the programs of the guides on records run in their order', asyn
     expect.stringMatching(/^\d 0 \{ total: 12 \}\n$/),
     'mail for { total: 12 }\n',
     'shipped { total: 12 }\n',
+    'gave up on { total: 12 } (Error: the payment service is down)\n',
     '{ total: 12 }\nup to date\n',
     "Map(1) { 'o-17' => 1 }\n",
   ]);

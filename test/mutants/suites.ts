@@ -237,6 +237,8 @@ const all: readonly Suite[] = [
   vitest('transaction-rules', ['test/unit/transaction']),
   vitest('transaction-shards', ['test/unit/broker/transactions']),
   vitest('windows', ['test/unit/rpc/grpc/receive-window', 'test/unit/replication/copy-window']),
+  vitest('handlers', ['test/simulation/handlers', 'test/unit/client/group/run']),
+  vitest('fetch-windows', ['test/unit/client/consumer/fetch-windows']),
   vitest('requests', ['test/unit/client/request']),
   vitest('pipelines', ['test/unit/client/transaction/pipeline']),
   property('transaction-log', 60),

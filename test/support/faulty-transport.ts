@@ -69,6 +69,8 @@ export class FaultyTransport implements Transport {
   ) => send();
   /** How long records are under way to a reader. */
   fetchLatencyMs = 0;
+  /** False hides the windows of a fetch from the broker, as if it were older than 0.5.0. */
+  hasFetchWindows = true;
   /** The credit that a producer begins with, in place of the broker's. */
   produceCreditBytes: number | undefined;
   readonly produced: ProduceRequest[] = [];
@@ -205,8 +207,10 @@ export class FaultyTransport implements Transport {
     const underWay: Uint8Array[] = [];
     return {
       toBroker: (message) => {
-        this.fetches.push(fetchMethod.request.decode(message));
-        toBroker(message);
+        const request = fetchMethod.request.decode(message);
+        this.fetches.push(request);
+        const older = { ...request, windowBytes: 0, windowUpdates: [] };
+        toBroker(this.hasFetchWindows ? message : fetchMethod.request.encode(older));
       },
       toClient: (message) => {
         const { partitions } = fetchMethod.response.decode(message);

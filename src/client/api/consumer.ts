@@ -50,7 +50,10 @@ export interface ConsumerOptions<
   readonly key?: K;
   /** How values are read; `bytes` if not given. */
   readonly value?: V;
-  /** Bytes that may be fetched ahead of the reader, together; 8 MiB by default. */
+  /**
+   * Bytes to fetch ahead of the reader, shared by its partitions; 8 MiB by default. Large batches or
+   * hundreds of partitions can take three times as much.
+   */
   readonly prefetchBytes?: number;
   /**
    * `read_committed` (the default) leaves out the records of aborted transactions, and waits before

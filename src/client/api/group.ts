@@ -54,24 +54,38 @@ export interface GroupConsumerOptions<
   readonly onAssigned?: (partitions: readonly TopicPartition[]) => void | Promise<void>;
   /**
    * Called when partitions are given up: their records are processed, and their offsets are not
-   * stored yet.
+   * stored yet. A rebalance that waits over a second for a handler may call it several times.
    */
   readonly onRevoked?: (partitions: readonly TopicPartition[]) => void | Promise<void>;
 }
 
 /** How a member or a pipeline runs its handler. */
-export interface RunOptions {
+export interface RunOptions<R = ConsumerRecord<unknown, unknown>> {
   /** How many records are worked on at a time; 16 by default. */
   readonly concurrency?: number;
   /** Which records run in order: those with the same key (the default), a partition's, or none. */
   readonly order?: 'key' | 'partition' | 'none';
+  /**
+   * After this long a handler's signal aborts, and its attempt has failed; no limit by default. If
+   * the handler has not ended `closeTimeoutMs` later, `run` rejects.
+   */
+  readonly timeoutMs?: number;
+  /**
+   * Called when a handler has thrown or timed out; `attempt` counts from 1. Return `'retry'` to run
+   * the record again after a backoff, or `'skip'` to pass it. Anything else ends `run` with the error.
+   */
+  onError?(
+    error: unknown,
+    record: R,
+    context: { readonly attempt: number },
+  ): ErrorChoice | Promise<ErrorChoice>;
 }
 
 /** The second argument of a handler. */
 export interface HandlerContext {
   /**
-   * Aborts when the work no longer counts: the member has lost the partition, or `close` has
-   * stopped waiting.
+   * Aborts when the work no longer counts: the member has lost the partition, `timeoutMs` has
+   * passed, or `close` has stopped waiting.
    */
   readonly signal: AbortSignal;
 }
@@ -108,7 +122,7 @@ export interface GroupConsumer<K extends Serialization = 'bytes', V extends Seri
   run(handler: Handler<ConsumerRecord<OutputOf<K>, OutputOf<V>>>): Promise<void>;
   /** Like `run(handler)`, with options such as `concurrency`. */
   run(
-    options: RunOptions,
+    options: RunOptions<ConsumerRecord<OutputOf<K>, OutputOf<V>>>,
     handler: Handler<ConsumerRecord<OutputOf<K>, OutputOf<V>>>,
   ): Promise<void>;
 
@@ -175,3 +189,6 @@ export interface GroupConsumer<K extends Serialization = 'bytes', V extends Seri
    */
   close(options?: CloseOptions): Promise<void>;
 }
+
+/** What `onError` of `run` returns. */
+export type ErrorChoice = 'retry' | 'skip' | undefined;

@@ -1,8 +1,8 @@
 import type { CloseOptions, Running } from './calls.ts';
 import type { GroupConsumerOptions, HandlerContext, RunOptions } from './group.ts';
 import type { ProducerOptions } from './producer.ts';
-import type { ProducerRecord } from './records.ts';
-import type { Serialization } from './serialization.ts';
+import type { ConsumerRecord, ProducerRecord } from './records.ts';
+import type { OutputOf, Serialization } from './serialization.ts';
 
 /** Options of `Client.pipeline` and `Client.startPipeline`. */
 export interface PipelineOptions<
@@ -11,7 +11,7 @@ export interface PipelineOptions<
   OutK extends Serialization = K,
   OutV extends Serialization = V,
 > extends Omit<GroupConsumerOptions<K, V>, 'commit' | 'commitIntervalMs' | 'isolation'>,
-    RunOptions {
+    RunOptions<ConsumerRecord<OutputOf<K>, OutputOf<V>>> {
   /**
    * The pause between two transactions, in ms; 100 by default. Readers get the results about this
    * much later.
@@ -20,9 +20,9 @@ export interface PipelineOptions<
   /** @deprecated The older name of `commitIntervalMs`. */
   readonly commitEveryMs?: number;
   /**
-   * How records are written. `key` and `value` are those of the input by default. The pipeline
-   * stops reading while `bufferBytes` (16 MiB) wait for their commit. `deliveryTimeoutMs` is the
-   * request timeout by default.
+   * How records are written. `key` and `value` are those of the input by default. While
+   * `bufferBytes` (16 MiB) wait for their commit, the partitions with more than their share stop.
+   * `deliveryTimeoutMs` is the request timeout by default.
    */
   readonly output?: Omit<ProducerOptions<OutK, OutV>, 'acks' | 'idempotent'>;
   /**

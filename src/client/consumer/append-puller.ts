@@ -1,7 +1,7 @@
 import { beginsAppend } from '../../records/append-id.ts';
 import type { ConsumedBatch, ConsumerRecord } from '../api/records.ts';
 import { type BatchSource, RecordPuller } from './consumer-pullers.ts';
-import type { FetchedBatch } from './fetch-buffer.ts';
+import type { FetchedBatch } from './lane.ts';
 import type { PartitionReader } from './partition-reader.ts';
 import type { Failure, Puller } from './pull-iterator.ts';
 import { type Decoded, type RecordDecoder, Unreadable } from './record-decoder.ts';
@@ -56,7 +56,7 @@ export class AppendPuller<K, V> implements Puller<AtomicWrite<K, V>> {
       this.#batch = taken;
       return undefined;
     };
-    this.#records = new RecordPuller({ ...source, take }, decoder);
+    this.#records = new RecordPuller({ ...source, take, putBack: undefined }, decoder);
   }
 
   pull(): Pulled<K, V> {

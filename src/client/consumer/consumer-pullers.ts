@@ -1,14 +1,19 @@
 import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { ConsumedBatch, ConsumerRecord } from '../api/records.ts';
-import type { FetchedBatch } from './fetch-buffer.ts';
+import type { FetchedBatch } from './lane.ts';
 import type { PartitionReader } from './partition-reader.ts';
 import type { Failure, Puller } from './pull-iterator.ts';
 import { type Decoded, type RecordDecoder, Unreadable } from './record-decoder.ts';
+
+/** The records of a partition's turn, in a loop over single records. */
+export const TURN_RECORDS = 8;
 
 /** The source from which a loop over a consumer reads. */
 export interface BatchSource {
   /** The next batch, `undefined` if none is here. May throw. */
   take(): FetchedBatch | undefined;
+  /** As in `FetchBuffer`. Without it, each batch is read to its end. */
+  readonly putBack?: ((fetched: FetchedBatch) => boolean) | undefined;
   /** As in `Puller`. */
   wait(): Promise<boolean>;
   /**
@@ -20,11 +25,9 @@ export interface BatchSource {
   end(failure?: Failure): void;
 }
 
-/** A batch that is being read. A seek or a pause makes it stale, which drops the rest of it. */
+/** A batch that is being read. */
 interface Current extends FetchedBatch {
-  readonly cursor: RecordCursor;
-  /** The reader's generation when the batch was taken. */
-  readonly generation: number;
+  cursor: RecordCursor;
 }
 
 const isStale = ({ reader, generation }: Current): boolean => reader.generation !== generation;
@@ -59,9 +62,8 @@ abstract class DecodingPuller<K, V, T> implements Puller<T> {
   protected takeBatch(): Current | undefined {
     const taken = this.source.take();
     if (taken === undefined) return undefined;
-    const { reader, batch } = taken;
-    const cursor = this.decoder.cursorOf(batch, reader);
-    this.current = { reader, batch, cursor, generation: reader.generation };
+    taken.cursor ??= this.decoder.cursorOf(taken.batch, taken.reader);
+    this.current = taken as Current;
     return this.current;
   }
 
@@ -84,13 +86,30 @@ abstract class DecodingPuller<K, V, T> implements Puller<T> {
 
 /** Decodes fetched batches, and hands a consumer's loop one record at a time. */
 export class RecordPuller<K, V> extends DecodingPuller<K, V, ConsumerRecord<K, V>> {
+  /** The records that are left of the partition's turn. */
+  #turnLeft = 0;
+
   // Hot path: what only the end of a batch needs stays out, so that V8 inlines the rest.
   pull(): Pulled<ConsumerRecord<K, V>> {
+    if (--this.#turnLeft <= 0) this.endTurn();
     const current = this.#moveOn(this.current) ? this.current : this.#nextBatch();
     if (current === undefined) return undefined;
     const decoded = this.decoder.decode(current.cursor, current.reader);
     if (decoded instanceof Promise) return this.#whenDecoded(decoded, current);
     return this.#handOut(decoded, current);
+  }
+
+  /** Lets the next partition have its turn. */
+  endTurn(): void {
+    const { current } = this;
+    this.#turnLeft = TURN_RECORDS;
+    if (current === undefined || isStale(current) || current.cursor.isAtEnd) return;
+    if (this.source.putBack?.(current)) this.current = undefined;
+  }
+
+  /** After an error, goes on with other partitions. The position stays where it is. */
+  dropBatch(): void {
+    this.current = undefined;
   }
 
   /** Moves the cursor to the next wanted record, if the batch has one. */
@@ -101,6 +120,7 @@ export class RecordPuller<K, V> extends DecodingPuller<K, V, ConsumerRecord<K, V
 
   /** The next batch that has a wanted record, with its cursor there. */
   #nextBatch(): Current | undefined {
+    this.#turnLeft = TURN_RECORDS;
     do {
       const ended = this.current;
       this.current = undefined;

@@ -208,6 +208,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
         this.#signal?.throwIfAborted();
         return this.#fetcher?.buffer.take();
       },
+      putBack: this.#deps.isMerged ? undefined : (batch) => this.#fetcher!.buffer.putBack(batch),
       wait: async () => {
         const hasMore = await this.#wait();
         if (!hasMore && this.#isCutShort) cutShort();

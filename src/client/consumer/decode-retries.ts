@@ -20,6 +20,17 @@ interface Pending {
   waitedMs: number;
 }
 
+export interface Attempts<T> {
+  readonly place: RecordPlace;
+  decode(): Promise<T>;
+  isWanted(): boolean;
+  /**
+   * Its retries wait for those of earlier records. An outage then makes one record unreadable in
+   * each `decodeRetryMs`, however many were being decoded.
+   */
+  readonly isSerial?: boolean;
+}
+
 /** Retries a reader's asynchronous deserializer, so that a short outage makes no record unreadable. */
 export class DecodeRetries {
   readonly #timeoutMs: number;
@@ -28,6 +39,8 @@ export class DecodeRetries {
   readonly #mayWarn: (message: string) => boolean;
   readonly #pending = new Set<Pending>();
   #isCheckDue = false;
+  /** Settles when the serial retries so far are over. */
+  #serialRetries: Promise<unknown> = Promise.resolve();
 
   constructor(
     { decodeRetryMs = 30_000 }: { readonly decodeRetryMs?: number },
@@ -46,15 +59,17 @@ export class DecodeRetries {
    */
   async after<T>(
     first: Promise<T>,
-    place: RecordPlace,
-    decode: () => Promise<T>,
-    isWanted: () => boolean,
+    { place, decode, isWanted, isSerial }: Attempts<T>,
   ): Promise<T> {
     const watch = (attempt: Promise<T>): Promise<T> => this.#watch(attempt, place, isWanted);
     try {
       return await watch(first);
     } catch (failure) {
-      return await this.#retry(failure, place, () => watch(decode()), isWanted);
+      const retry = (): Promise<T> => this.#retry(failure, place, () => watch(decode()), isWanted);
+      if (!isSerial || !(failure instanceof TransientFailure)) return await retry();
+      const retried = this.#serialRetries.then(retry);
+      this.#serialRetries = retried.catch(() => {});
+      return await retried;
     }
   }
 
@@ -103,7 +118,7 @@ export class DecodeRetries {
     let failure = first;
     while (failure instanceof TransientFailure) {
       const err = failure.cause;
-      if (retry.isLast) throw err;
+      if (retry.isLast || !isWanted()) throw err;
       this.#warn(message, place, err);
       await retry.pause();
       if (!isWanted()) throw err;

@@ -1,139 +1,177 @@
-import { CorruptError } from '../../codec/reader.ts';
-import { BatchView, batchSizeAt } from '../../records/batch-view.ts';
-import { VarveError } from '../errors.ts';
-import { Fifo } from '../fifo.ts';
+import type { BatchView } from '../../records/batch-view.ts';
+import {
+  corruption,
+  decompressedBytesOf,
+  type FetchedBatch,
+  Lane,
+  type LaneOrder,
+  type LaneTotals,
+} from './lane.ts';
 import type { PartitionReader } from './partition-reader.ts';
 
-/** Notified when the buffer releases bytes. */
-export interface BytesOwner {
-  release(bytes: number): void;
+export interface FetchBufferSettings {
+  readonly checkCrcs: boolean;
+  /** The limit of `LaneTotals.decompressedBytes`. */
+  readonly decompressedBytes: number;
 }
 
-/** A batch of which the reader wants at least one record. */
-export interface FetchedBatch {
-  readonly reader: PartitionReader;
-  readonly batch: BatchView;
+export interface FetchBufferEvents {
+  /** Batches of the lane were taken, finished or dropped. */
+  onShrunk(lane: Lane): void;
+  /** The reader has reached its end offset, and is to be dropped. */
+  onFinished(reader: PartitionReader): void;
 }
-
-/** Unread batches of one partition, or a callback that runs after the earlier arrivals. */
-export interface Arrival {
-  readonly reader: PartitionReader;
-  readonly generation: number;
-  readonly owner: BytesOwner | undefined;
-  readonly bytes: Uint8Array;
-  /** The batches before this position have valid checksums. */
-  readonly soundBytes: number;
-  /** How far `bytes` were taken. */
-  position: number;
-  readonly reached: (() => void) | undefined;
-}
-
-/** Decides the order in which arrivals are read. Those of one partition keep theirs. */
-export interface ArrivalQueue extends Iterable<Arrival> {
-  push(arrival: Arrival): void;
-  /** The arrival whose next batch is due, if any. */
-  peek(): Arrival | undefined;
-  /** Removes the arrival that `peek` has returned. */
-  shift(): void;
-  remove(isUnwanted: (arrival: Arrival) => boolean): void;
-}
-
-const NO_BYTES = new Uint8Array(0);
 
 /**
- * Fetched batches, by default in arrival order, which is fair because brokers serve partitions
- * round-robin. Errors wait in the same queue, so each is thrown only after the records that were
- * fetched before it.
+ * The fetched batches of a consumer. Each partition has a lane, and the lanes take turns. An error
+ * waits in its lane, so it is thrown only after the records that the partition had before it.
  */
 export class FetchBuffer {
-  readonly #checkCrcs: boolean;
-  readonly #onFinished: (reader: PartitionReader) => void;
-  readonly #arrivals: ArrivalQueue;
+  readonly totals: LaneTotals = { keptBytes: 0, unreadBytes: 0, decompressedBytes: 0 };
+  readonly #settings: FetchBufferSettings;
+  readonly #order: LaneOrder;
+  readonly #events: FetchBufferEvents;
+  readonly #lanes = new WeakMap<PartitionReader, Lane>();
+  readonly #filled = new Set<Lane>();
+  /** Lanes that have lost their turn because too much is decompressed. They come first. */
+  readonly #deferred = new Set<Lane>();
+  #laneCount = 0;
+  /** The lane whose turn it is. It is not in `#order` meanwhile. */
+  #current: Lane | undefined;
   #arrival: PromiseWithResolvers<void> | undefined;
-  #bytes = 0;
   #isClosed = false;
 
-  /** @param onFinished called when a reader has reached its end offset */
-  constructor(
-    checkCrcs: boolean,
-    onFinished: (reader: PartitionReader) => void,
-    arrivals: ArrivalQueue = new Fifo<Arrival>(),
-  ) {
-    this.#arrivals = arrivals;
-    this.#checkCrcs = checkCrcs;
-    this.#onFinished = onFinished;
+  constructor(settings: FetchBufferSettings, order: LaneOrder, events: FetchBufferEvents) {
+    this.#settings = settings;
+    this.#order = order;
+    this.#events = events;
+  }
+
+  /** The lanes that are not empty. */
+  get filled(): ReadonlySet<Lane> {
+    return this.#filled;
   }
 
   /** The size of the batches that wait. */
   get bytes(): number {
-    return this.#bytes;
+    return this.totals.keptBytes;
   }
 
   /** The readers of those batches, in the order of their arrival. */
   get readers(): Set<PartitionReader> {
-    const batches = [...this.#arrivals].filter(({ bytes }) => bytes.length > 0);
-    return new Set(batches.map(({ reader }) => reader));
+    const lanes = [...this.#filled].filter(({ bytes }) => bytes > 0);
+    return new Set(lanes.map(({ reader }) => reader));
   }
 
-  /** Adds whole batches. Throws a `VarveError` if malformed; the owner then keeps the bytes. */
-  push(reader: PartitionReader, bytes: Uint8Array, owner: BytesOwner): void {
+  /** The reader of the last batch or error of `take`. */
+  get currentReader(): PartitionReader | undefined {
+    return this.#current?.reader;
+  }
+
+  /** Some lane waits for memory to decompress its next batch. */
+  get hasDeferred(): boolean {
+    return this.#deferred.size > 0;
+  }
+
+  laneOf(reader: PartitionReader): Lane {
+    let lane = this.#lanes.get(reader);
+    if (lane === undefined) {
+      lane = new Lane(reader, this.#laneCount++, this.totals);
+      this.#lanes.set(reader, lane);
+      this.#order.update(lane);
+    }
+    return lane;
+  }
+
+  /** Adds whole batches. Throws a `VarveError` if they are malformed. */
+  push(reader: PartitionReader, bytes: Uint8Array): void {
+    const lane = this.laneOf(reader);
     try {
-      const { nextOffset, leaderEpoch } = lastBatchOf(bytes);
-      reader.fetched(nextOffset, leaderEpoch);
+      lane.push(bytes, this.#settings.checkCrcs);
     } catch (error) {
       throw corruption(error, reader);
     }
-    const { generation } = reader;
-    // Verified now, while the bytes are in the CPU cache. `take` reports a mismatch later.
-    const soundBytes = this.#checkCrcs ? soundBytesOf(bytes) : bytes.length;
-    this.#add({ reader, generation, owner, bytes, soundBytes, position: 0, reached: undefined });
+    this.#filled.add(lane);
+    this.update(lane);
   }
 
   /** Queues `reached`, which `take` calls after the reader's earlier batches. */
   pushCallback(reader: PartitionReader, reached: () => void): void {
-    const { generation } = reader;
-    const nothing = { owner: undefined, bytes: NO_BYTES, soundBytes: 0, position: 0 };
-    this.#add({ reader, generation, ...nothing, reached });
+    const lane = this.laneOf(reader);
+    lane.pushCallback(reached);
+    this.#filled.add(lane);
+    this.update(lane);
   }
 
-  /** The next wanted batch, `undefined` if none is buffered. Throws what a callback throws. */
+  /** Must be called after `isBehind` of a lane has changed, or its reader is no longer blocked. */
+  update(lane: Lane): void {
+    if (lane !== this.#current) this.#order.update(lane);
+    if (this.#hasNext) this.wake();
+  }
+
+  /**
+   * Finishes the last batch, and returns the next wanted one; `undefined` if none is buffered.
+   * Throws what a callback throws.
+   */
   take(): FetchedBatch | undefined {
-    for (let first = this.#arrivals.peek(); first !== undefined; first = this.#arrivals.peek()) {
-      const { reader, bytes } = first;
-      const isStale = first.generation !== reader.generation;
-      if (isStale || first.position === bytes.length) {
-        this.#arrivals.shift();
-        this.#release(first);
-        if (!isStale) first.reached?.();
-        continue;
+    for (let lane = this.#nextTurn(); lane !== undefined; lane = this.#nextTurn()) {
+      if (lane.partlyRead !== undefined) return lane.partlyRead;
+      const { reader } = lane;
+      try {
+        if (this.#mustDefer(lane)) continue;
+        const batch = lane.take();
+        if (batch === undefined) continue;
+        this.#events.onShrunk(lane);
+        if (this.#isWanted(batch, reader))
+          return { reader, batch, generation: reader.generation, cursor: undefined };
+      } catch (error) {
+        throw corruption(error, reader);
       }
-      const batch = this.#nextBatch(first);
-      if (batch !== undefined) return { reader, batch };
     }
     return undefined;
+  }
+
+  /**
+   * Ends the turn within the last batch, which `take` returns again in its lane's next turn. False
+   * if the caller is to read on, because no other lane waits, or too much is decompressed.
+   */
+  putBack(fetched: FetchedBatch): boolean {
+    const lane = this.#current!;
+    if (!lane.reader.isBlocked) {
+      if (!this.#hasNext) return false;
+      const bytes = lane.partlyRead === fetched ? 0 : decompressedBytesOf(fetched);
+      if (bytes > 0 && bytes > this.#freeToDecompress) return false;
+    }
+    lane.partlyRead = fetched;
+    this.#current = undefined;
+    this.#order.update(lane);
+    return true;
   }
 
   /** Records below `offset` were handed out or are not wanted. */
   advance(reader: PartitionReader, offset: number): void {
     reader.advance(offset);
-    if (!reader.isFinished) return;
-    this.#onFinished(reader);
-    this.drop(reader);
+    if (reader.isFinished) this.#events.onFinished(reader);
   }
 
   /** Drops a reader's buffered batches, and rewinds it to its position. */
   drop(reader: PartitionReader): void {
+    const lane = this.laneOf(reader);
     reader.rewind();
-    this.#arrivals.remove((arrival) => {
-      if (arrival.reader !== reader) return false;
-      this.#release(arrival);
-      return true;
-    });
+    lane.clear();
+    this.#deferred.delete(lane);
+    this.#shrunk(lane);
+    this.update(lane);
   }
 
   /** Resolves when `take` may have more to give, or never will again. */
   whenArrived(): Promise<void> {
-    if (this.#arrivals.peek() !== undefined || this.#isClosed) return Promise.resolve();
+    const isDue = this.#current !== undefined || this.#hasNext || this.#isClosed;
+    return isDue ? Promise.resolve() : this.whenWoken();
+  }
+
+  /** Resolves at the next arrival or `wake`, whatever is buffered now. */
+  whenWoken(): Promise<void> {
     this.#arrival ??= Promise.withResolvers();
     return this.#arrival.promise;
   }
@@ -146,85 +184,68 @@ export class FetchBuffer {
 
   close(): void {
     this.#isClosed = true;
-    this.#arrivals.remove(() => true);
-    this.#bytes = 0;
+    for (const lane of this.#filled) lane.clear();
+    this.#filled.clear();
+    this.#current = undefined;
     this.wake();
   }
 
-  #add(arrival: Arrival): void {
-    this.#arrivals.push(arrival);
-    this.#bytes += arrival.bytes.length;
-    this.wake();
+  get #freeToDecompress(): number {
+    return this.#settings.decompressedBytes - this.totals.decompressedBytes;
   }
 
-  #release({ owner, bytes, position }: Arrival): void {
-    this.#bytes -= bytes.length;
-    owner?.release(bytes.length - position);
+  get #hasNext(): boolean {
+    return this.#order.hasNext || (this.hasDeferred && this.#freeToDecompress >= 0);
   }
 
-  /** Takes a batch out of an arrival; `undefined` if nothing in it is wanted. */
-  #nextBatch(arrival: Arrival): BatchView | undefined {
-    const { reader } = arrival;
-    let batch: BatchView;
-    try {
-      batch = new BatchView(arrival.bytes, arrival.position);
-      if (arrival.position >= arrival.soundBytes)
-        throw new CorruptError('the batch fails its checksum');
-      // Reads the header now, so that a malformed batch throws here.
-      arrival.position += batch.nextOffset > 0 ? batch.sizeInBytes : 0;
-    } catch (error) {
-      throw corruption(error, reader);
+  #nextTurn(): Lane | undefined {
+    const ended = this.#current;
+    this.#current = undefined;
+    if (ended !== undefined) {
+      ended.finishBatch();
+      this.#shrunk(ended);
+      this.#order.update(ended);
     }
-    arrival.owner?.release(batch.sizeInBytes);
-    if (batch.nextOffset <= reader.position) return undefined;
+    let lane: Lane | undefined;
+    do lane = this.#nextDeferred() ?? this.#order.next();
+    while (lane !== undefined && (lane.isEmpty || lane.reader.isBlocked));
+    this.#current = lane;
+    return lane;
+  }
+
+  #nextDeferred(): Lane | undefined {
+    if (!this.hasDeferred || this.#freeToDecompress < 0) return undefined;
+    const [lane] = this.#deferred;
+    this.#deferred.delete(lane!);
+    return lane;
+  }
+
+  /** Only blocked readers exceed the limit. A batch of one record is never put back. */
+  #mustDefer(lane: Lane): boolean {
+    if (this.#freeToDecompress >= 0) return false;
+    const batch = lane.peek();
+    if (batch === undefined || batch.compression === 0 || batch.recordCount === 1) return false;
+    this.#deferred.add(lane);
+    this.#current = undefined;
+    return true;
+  }
+
+  #shrunk(lane: Lane): void {
+    if (lane.isEmpty) this.#filled.delete(lane);
+    this.#events.onShrunk(lane);
+  }
+
+  /** Moves the reader past a batch that has no record for it. */
+  #isWanted(batch: BatchView, reader: PartitionReader): boolean {
+    if (batch.nextOffset <= reader.position) return false;
     reader.meetBatch(batch);
     const isBeyondEnd = batch.baseOffset >= reader.endOffset;
-    if (!batch.isControl && batch.recordCount > 0 && !isBeyondEnd) return batch;
+    if (!batch.isControl && batch.recordCount > 0 && !isBeyondEnd) return true;
     // A marker is not a gap in which a tombstone may have been.
     if (batch.recordCount > 0 && batch.baseOffset === reader.unbrokenTo && !isBeyondEnd)
       reader.unbrokenTo = batch.nextOffset;
     // Control batches are for brokers, and compaction can leave nothing of a batch.
     this.advance(reader, batch.nextOffset);
-    return undefined;
+    return false;
   }
-}
-
-/** Throws `CorruptError` if the bytes are not whole batches. */
-function lastBatchOf(bytes: Uint8Array): BatchView {
-  let last = 0;
-  for (let at = 0; at < bytes.length; ) {
-    last = at;
-    const size = batchSizeAt(bytes, at);
-    if (size <= 0)
-      throw new CorruptError(`no batch begins ${bytes.length - at} bytes before the end`);
-    at += size;
-  }
-  return new BatchView(bytes, last);
-}
-
-/** The length of the leading batches whose checksums are valid. */
-function soundBytesOf(bytes: Uint8Array): number {
-  let at = 0;
-  try {
-    while (at < bytes.length) {
-      const batch = new BatchView(bytes, at);
-      if (!batch.isCrcValid()) break;
-      at += batch.sizeInBytes;
-    }
-  } catch (error) {
-    // The error is thrown again when the batch is taken.
-    if (!(error instanceof CorruptError)) throw error;
-  }
-  return at;
-}
-
-/** Turns an error from reading a batch into one that names topic, partition and offset. */
-export function corruption(error: unknown, reader: PartitionReader): unknown {
-  if (!(error instanceof CorruptError)) return error;
-  const { topic, partition, position: offset } = reader;
-  return new VarveError(
-    'CORRUPT_MESSAGE',
-    `${topic}-${partition} cannot be read at offset ${offset}: ${error.message}`,
-    { cause: error, record: { topic, partition, offset } },
-  );
 }

@@ -8,6 +8,10 @@ export interface ReaderLink {
   readonly correlationId: number;
   /** The newest known epoch when the fetch began. */
   readonly leaderEpoch: number;
+  /** Bytes that the broker may still send; below zero after a large batch. */
+  windowBytes: number;
+  /** A broker without windows was told to stop. What is in flight is still accepted. */
+  isStopped: boolean;
 }
 
 /** The part of a partition that is to be read. */
@@ -41,6 +45,8 @@ export class PartitionReader implements TopicPartition {
   /** False until the start offset is known. Nothing is fetched before. */
   isPlaced = false;
   isPaused = false;
+  /** `run` has enough of its records, so it gets no turn. It keeps what is buffered. */
+  isBlocked = false;
   /** The reader waits for an offset, or has failed: nothing is fetched. */
   isHalted = false;
   retryAtMs: number = Number.NEGATIVE_INFINITY;
@@ -123,6 +129,13 @@ export class PartitionReader implements TopicPartition {
     this.#lastEpoch = Math.max(this.#lastEpoch, leaderEpoch);
     this.attempts = 0;
     if (this.replicaId !== undefined) this.replicaFailures = 0;
+  }
+
+  /** What was fetched from `offset` on is dropped. */
+  refetchFrom(offset: number, lastEpoch: number): void {
+    this.#fetchOffset = offset;
+    this.#lastEpoch = lastEpoch;
+    this.link = undefined;
   }
 
   /** The follower does not serve: back to the leader. */

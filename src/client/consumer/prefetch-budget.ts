@@ -4,24 +4,24 @@ export interface PrefetchMember {
   grant(): void;
 }
 
-/** Bytes that the streams of a consumer may fetch ahead of its reader, together. */
+/** The credit that the streams of a consumer share. */
 export class PrefetchBudget {
-  readonly #totalBytes: number;
+  totalBytes: number;
   readonly #members = new Set<PrefetchMember>();
   #usedBytes = 0;
 
   constructor(totalBytes: number) {
-    this.#totalBytes = totalBytes;
+    this.totalBytes = totalBytes;
   }
 
   /** May be below zero: brokers send whole batches. */
   get freeBytes(): number {
-    return this.#totalBytes - this.#usedBytes;
+    return this.totalBytes - this.#usedBytes;
   }
 
   /** The share of one stream: all get the same. */
   get shareBytes(): number {
-    return Math.ceil(this.#totalBytes / Math.max(1, this.#members.size));
+    return Math.ceil(this.totalBytes / Math.max(1, this.#members.size));
   }
 
   join(member: PrefetchMember): void {

@@ -8,7 +8,7 @@ import { handled } from '../is-promise.ts';
 import { oneOf } from '../options.ts';
 import { type Decoder, retriableDecoderOf, serializationError } from '../serializer.ts';
 import type { DecodeRetries } from './decode-retries.ts';
-import { corruption } from './fetch-buffer.ts';
+import { corruption } from './lane.ts';
 import type { PartitionReader } from './partition-reader.ts';
 
 /** A record whose key or value cannot be decoded. */
@@ -28,6 +28,11 @@ export class Unreadable {
 }
 
 export type Decoded<K, V> = ConsumerRecord<K, V> | Unreadable;
+
+/** Whoever waits for a record. Its decoding ends once it is no longer wanted. */
+interface Recipient {
+  readonly isWanted: boolean;
+}
 
 /** Turns the records of batches into what the application reads. */
 export class RecordDecoder<K, V> {
@@ -90,9 +95,18 @@ export class RecordDecoder<K, V> {
 
   /** The record that the cursor is at; a promise if a decoder is asynchronous. */
   decode(cursor: RecordCursor, reader: PartitionReader): Decoded<K, V> | Promise<Decoded<K, V>> {
-    return this.#wantsBytes
-      ? (asBytes(cursor, reader) as ConsumerRecord<K, V>)
-      : this.#deserialize(cursor, reader);
+    const record = asBytes(cursor, reader);
+    return this.#wantsBytes ? (record as ConsumerRecord<K, V>) : this.#deserialize(record, reader);
+  }
+
+  /** A decoder that leaves the deserializers to `decodeRecord`. */
+  forBytes(): RecordDecoder<Uint8Array, Uint8Array> {
+    return new RecordDecoder({}, this.#maxDecompressedBytes);
+  }
+
+  /** For records that are decoded side by side, but retried one at a time. */
+  decodeRecord(record: ConsumerRecord, to: Recipient): Decoded<K, V> | Promise<Decoded<K, V>> {
+    return this.#wantsBytes ? (record as ConsumerRecord<K, V>) : this.#deserialize(record, to);
   }
 
   /** The wanted records from the cursor on; a promise if a decoder is asynchronous. */
@@ -110,25 +124,24 @@ export class RecordDecoder<K, V> {
     return isLater ? Promise.all(decoded) : (decoded as Decoded<K, V>[]);
   }
 
-  // Hot path: no allocation beside the record and its views.
+  // Hot path.
   #deserialize(
-    cursor: RecordCursor,
-    reader: PartitionReader,
+    bytes: ConsumerRecord,
+    to: PartitionReader | Recipient,
   ): Decoded<K, V> | Promise<Decoded<K, V>> {
-    const { topic, partition } = reader;
-    const { offset, timestamp: timestampMs, headers, key: keyBytes, value: valueBytes } = cursor;
+    const { topic, partition, offset, timestampMs, headers } = bytes;
     let key: unknown = null;
     let value: unknown = null;
     try {
-      if (keyBytes !== null) key = this.#decodeKey(keyBytes);
-      if (valueBytes !== null) value = this.#decodeValue(valueBytes);
+      if (bytes.key !== null) key = this.#decodeKey(bytes.key);
+      if (bytes.value !== null) value = this.#decodeValue(bytes.value);
     } catch (error) {
       // The key's validation may still be running, and is never awaited now.
       if (key instanceof Promise) key.catch(() => {});
-      return new Unreadable(asBytes(cursor, reader), error);
+      return new Unreadable(bytes, error);
     }
     if (key instanceof Promise || value instanceof Promise) {
-      return handled(this.#whenDecoded(asBytes(cursor, reader), reader, [key, value]));
+      return handled(this.#whenDecoded(bytes, to, [key, value]));
     }
     return { topic, partition, offset, timestampMs, key, value, headers } as ConsumerRecord<K, V>;
   }
@@ -136,26 +149,37 @@ export class RecordDecoder<K, V> {
   /** Rejects only if the signal aborts. */
   async #whenDecoded(
     bytes: ConsumerRecord,
-    reader: PartitionReader,
+    to: PartitionReader | Recipient,
     parts: unknown[],
   ): Promise<Decoded<K, V>> {
-    // A seek, a pause, a rebalance and the end of the loop each begin a new generation.
-    const { generation } = reader;
-    const isWanted = (): boolean => reader.generation === generation && !this.#signal?.aborted;
+    const isSerial = 'isWanted' in to;
+    const recipient = isSerial ? to : untilMoved(to);
+    const isWanted = (): boolean => recipient.isWanted && !this.#signal?.aborted;
     const first = Promise.all(parts);
     const again = async (): Promise<unknown[]> => [
       bytes.key && (await this.#decodeKey(bytes.key)),
       bytes.value && (await this.#decodeValue(bytes.value)),
     ];
+    const attempts = { place: bytes, decode: again, isWanted, isSerial };
     try {
-      const [key, value] = await (this.#retries?.after(first, bytes, again, isWanted) ?? first);
+      const [key, value] = await (this.#retries?.after(first, attempts) ?? first);
       return { ...bytes, key: key as K | null, value: value as V | null };
     } catch (error) {
       // Retries that were cut short must not make the reader skip the record.
-      if (reader.generation === generation) this.#signal?.throwIfAborted();
+      if (recipient.isWanted) this.#signal?.throwIfAborted();
       return new Unreadable(bytes, error);
     }
   }
+}
+
+/** A seek, a pause, a rebalance and the end of the loop each begin a new generation. */
+function untilMoved(reader: PartitionReader): Recipient {
+  const { generation } = reader;
+  return {
+    get isWanted() {
+      return reader.generation === generation;
+    },
+  };
 }
 
 function asBytes(cursor: RecordCursor, { topic, partition }: PartitionReader): ConsumerRecord {

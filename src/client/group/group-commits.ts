@@ -35,6 +35,11 @@ export class GroupCommits {
     this.#send = send;
   }
 
+  /** Whether commits list the records that were finished out of order. */
+  get storesGaps(): boolean {
+    return this.#committer === undefined && this.#maxMetadataBytes > 0;
+  }
+
   /** False if `store` would do nothing. */
   get isDue(): boolean {
     const partitions = this.#held();

@@ -17,7 +17,8 @@ import { GroupLoop } from './group-loop.ts';
 import { groupSettings } from './group-options.ts';
 import type { GroupDeps } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
-import { RecordRunner } from './record-runner.ts';
+import { RecordRunner } from './run/record-runner.ts';
+import { runOptionNames, runSettings } from './run/run-options.ts';
 
 /** Reads the partitions that its group assigns to it, and commits their offsets. */
 export class GroupConsumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
@@ -53,11 +54,13 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
 
   run(handler: Handler<ConsumerRecord<OutputOf<K>, OutputOf<V>>>): Promise<void>;
   run(
-    options: RunOptions,
+    options: RunOptions<ConsumerRecord<OutputOf<K>, OutputOf<V>>>,
     handler: Handler<ConsumerRecord<OutputOf<K>, OutputOf<V>>>,
   ): Promise<void>;
   async run(
-    first: RunOptions | Handler<ConsumerRecord<OutputOf<K>, OutputOf<V>>>,
+    first:
+      | RunOptions<ConsumerRecord<OutputOf<K>, OutputOf<V>>>
+      | Handler<ConsumerRecord<OutputOf<K>, OutputOf<V>>>,
     second?: Handler<ConsumerRecord<OutputOf<K>, OutputOf<V>>>,
   ): Promise<void> {
     const [options, handler] = typeof first === 'function' ? [{}, first] : [first, second];
@@ -66,10 +69,10 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
         'call `run(handler)` or `run(options, handler)`, with a function as the handler',
       );
     }
-    this.#deps.unknown.check<RunOptions>('`run`', options, { concurrency: true, order: true });
-    const traced = this.#env.tracing?.handler(handler) ?? handler;
-    const runner = new RecordRunner(options, traced, this.#driver, this.#deps.yielder);
-    await runner.run((source) => new RecordPuller(source, this.#decoder));
+    const { unknown, yielder, logger } = this.#deps;
+    unknown.check<RunOptions>('`run`', options, runOptionNames);
+    const deps = { env: this.#env, driver: this.#driver, decoder: this.#decoder, yielder, logger };
+    await new RecordRunner(runSettings(options), handler as Handler<AnyRecord>, deps).run();
   }
 
   get assignment(): readonly TopicPartition[] {

@@ -24,6 +24,9 @@ type Hook = Options['onAssigned'];
 /** Time left for `onRevoked` and the last commit after the signal of `close` aborts. */
 const LAST_STEPS_MS = 2_000;
 
+/** Idle revoked partitions wait so long for busy ones, so that most rebalances take one step. */
+const REVOKE_TOGETHER_MS = 1_000;
+
 /** A way of reading: a loop, or `run`. A member has one at a time. */
 export interface View {
   readonly kind: 'in order' | 'concurrent';
@@ -42,7 +45,7 @@ export class GroupDriver {
   readonly commits: GroupCommits;
   readonly lateCommits: LateCommits;
   readonly fetcher: Fetcher;
-  readonly #settings: GroupSettings;
+  readonly settings: GroupSettings;
   readonly #options: Options;
   readonly #env: ClientEnv;
   readonly #deps: GroupDeps;
@@ -59,6 +62,7 @@ export class GroupDriver {
   #hook: (AsyncScope & { readonly isAssigning: boolean; abandon(): void }) | undefined;
   #stopCommitting: (() => void) | undefined;
   #restTimer: Timer | undefined;
+  #revocationTimer: Timer | undefined;
   #closeFailure: { readonly error: unknown } | undefined;
   #isOutOfTime = false;
   #isEnded = false;
@@ -71,15 +75,15 @@ export class GroupDriver {
     committer?: Committer,
   ) {
     this.#committer = committer;
-    this.#settings = settings;
+    this.settings = settings;
     this.#options = options;
     this.#env = env;
     this.#deps = deps;
-    const { isManual, fetching } = this.#settings;
+    const { isManual, fetching } = this.settings;
     this.state = new MemberState({ isManual, dropFetched: (held) => this.fetcher.stop(held) });
     const { held } = this.state;
     this.fetcher = new Fetcher(fetching, env, deps, held);
-    this.start = new GroupStart(this.#settings, options.topics, env, deps);
+    this.start = new GroupStart(this.settings, options.topics, env, deps);
     this.commits = new GroupCommits(
       () => held.all,
       (commits) => this.#session!.commit(commits),
@@ -111,6 +115,7 @@ export class GroupDriver {
         this.checkSession();
         return buffer.take();
       },
+      putBack: (batch) => buffer.putBack(batch),
       wait: async () => {
         if (!this.isInterrupted) await buffer.whenArrived();
         return true;
@@ -165,7 +170,7 @@ export class GroupDriver {
     this.fetcher.wake();
     this.fetcher.buffer.wake();
     this.#view?.onChange();
-    this.#watchUse();
+    this.#watchState();
     const step = this.state.nextStep();
     if (step !== undefined) void this.#carryOut(step);
   }
@@ -191,7 +196,7 @@ export class GroupDriver {
     if (!this.state.isClosing) {
       this.state.close();
       this.start.close();
-      this.#unlessEnded(this.#settings.closeTimeoutMs, () => this.#stopWaiting());
+      this.#unlessEnded(this.settings.closeTimeoutMs, () => this.#stopWaiting());
     }
     const scopes = currentScopes();
     this.#view?.onClosedBy(scopes);
@@ -229,7 +234,7 @@ export class GroupDriver {
     if (this.#committer !== undefined && !this.state.isClosing) await this.#committer.prepare();
     if (this.state.isClosing) return;
     this.state.joined();
-    this.#session = new GroupSession(this.#settings.session, this.#env, this.#deps, {
+    this.#session = new GroupSession(this.settings.session, this.#env, this.#deps, {
       onAssigned: (partitions) => {
         this.state.assigned(partitions);
         this.update();
@@ -310,7 +315,7 @@ export class GroupDriver {
     const text =
       'the consumer is closed, and has stopped waiting for this record, which comes again';
     if (this.state.abandonAll()) {
-      const { closeTimeoutMs, session } = this.#settings;
+      const { closeTimeoutMs, session } = this.settings;
       this.#deps.logger.warn(
         { group: session.group, closeTimeoutMs },
         'close has stopped waiting for work on records; they come again',
@@ -332,7 +337,7 @@ export class GroupDriver {
     this.#committer?.abort();
     this.lateCommits.abort(closedError('consumer'));
     this.#deps.logger.warn(
-      { group: this.#settings.session.group },
+      { group: this.settings.session.group },
       'close has stopped waiting for the last commit; records since the one before come again',
     );
   }
@@ -352,23 +357,42 @@ export class GroupDriver {
     }
   }
 
-  /** A member without a loop gives its partitions back. */
-  #watchUse(): void {
-    if (this.state.isUnused) {
-      this.#restTimer ??= this.#env.timers.after(this.#settings.session.sessionTimeoutMs, () => {
-        this.state.rest();
+  #watchState(): void {
+    const { state } = this;
+    const { sessionTimeoutMs } = this.settings.session;
+    // A member without a loop gives its partitions back.
+    this.#restTimer = this.#ifLasting(state.isUnused, this.#restTimer, sessionTimeoutMs, () =>
+      state.rest(),
+    );
+    this.#revocationTimer = this.#ifLasting(
+      state.isRevokingTogether,
+      this.#revocationTimer,
+      REVOKE_TOGETHER_MS,
+      () => state.releaseSeparately(),
+    );
+  }
+
+  /** Keeps a timer running while a condition holds. */
+  #ifLasting(
+    holds: boolean,
+    timer: Timer | undefined,
+    ms: number,
+    change: () => void,
+  ): Timer | undefined {
+    if (!holds) return void timer?.cancel();
+    return (
+      timer ??
+      this.#env.timers.after(ms, () => {
+        change();
         this.update();
-      });
-    } else {
-      this.#restTimer?.cancel();
-      this.#restTimer = undefined;
-    }
+      })
+    );
   }
 
   /** A member with nothing to store gives up its own timer, and shares one with the others. */
   #commitLater(): void {
     const { timers } = this.#env;
-    const { commitIntervalMs } = this.#settings;
+    const { commitIntervalMs } = this.settings;
     const commit = async (): Promise<void> => {
       this.#stopCommitting?.();
       await this.commits.store().catch((err: unknown) => this.#warnOfCommit(err));
@@ -419,7 +443,7 @@ export class GroupDriver {
   }
 
   #warn(err: unknown, message: string): void {
-    this.#deps.logger.warn({ err, group: this.#settings.session.group }, message);
+    this.#deps.logger.warn({ err, group: this.settings.session.group }, message);
   }
 }
 

@@ -41,7 +41,7 @@ export function toStored({ end, pending }: GroupOffset, maxBytes: number): Store
     const gaps = pending.slice(0, count).map((each) => each - offset);
     const head = `varve:${offset}+${limit - offset}`;
     const plain = `${head}-${gaps.join()}`;
-    const metadata = plain.length <= maxBytes ? plain : `${head}~${packed(gaps)}`;
+    const metadata = plain.length <= maxBytes ? plain : `${head}~${packedGaps(gaps)}`;
     if (metadata.length <= maxBytes) return { offset, metadata };
   }
 }
@@ -56,7 +56,7 @@ export function fromStored({ offset, metadata }: StoredOffset): GroupOffset {
 
 const numbersOf = (list = ''): number[] => (LIST.test(list) ? list.split(',').map(Number) : []);
 
-const packed = (gaps: readonly number[]): string =>
+export const packedGaps = (gaps: readonly number[]): string =>
   deflateRawSync(gaps.map((gap, at) => gap - (gaps[at - 1] ?? 0)).join()).toString('base64url');
 
 function unpacked(text: string): number[] {

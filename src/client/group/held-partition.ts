@@ -99,6 +99,11 @@ export class HeldPartition extends PartitionReader {
     return this.#begun.size > 0;
   }
 
+  /** The reader has gone back, and hands out only records that were left unfinished. */
+  get isReadingGaps(): boolean {
+    return this.position < this.#reached && this.#again.size > 0;
+  }
+
   override wants(offset: number): boolean {
     return offset >= this.#reached || this.#again.has(offset);
   }
@@ -145,14 +150,26 @@ export class HeldPartition extends PartitionReader {
     return true;
   }
 
+  /** The records are queued again, for another attempt. */
+  suspend(work: Work): void {
+    for (const offset of work.offsets)
+      if (this.#open.get(offset) === work) this.#open.set(offset, null);
+  }
+
+  /** A queued record is passed over without any work. */
+  leaveOut(offset: number): void {
+    this.#open.delete(offset);
+  }
+
   /** Records that are not finished come again. Work from before a seek changes nothing. */
   end(work: Work, isFinished: boolean): void {
-    for (const offset of work.offsets) {
-      if (this.#open.get(offset) !== work) continue;
-      if (isFinished) this.#open.delete(offset);
-      else this.#open.set(offset, null);
+    if (isFinished) {
+      for (const offset of work.offsets)
+        if (this.#open.get(offset) === work) this.#open.delete(offset);
+    } else {
+      this.suspend(work);
+      this.recall();
     }
-    if (!isFinished) this.recall();
   }
 
   /**

@@ -53,6 +53,8 @@ export class MemberState {
   /** The partitions given back when the member went idle, until it joins again. */
   #givenBack: readonly HeldPartition[] = [];
   #recalls = 0;
+  /** Revoked partitions leave together, until that has taken too long. */
+  #revocation: 'none' | 'together' | 'one by one' = 'none';
 
   constructor(rules: HeldRules) {
     this.#rules = {
@@ -95,6 +97,16 @@ export class MemberState {
     return this.#recalls;
   }
 
+  /** Revoked partitions wait for each other. Call `releaseSeparately` if this lasts. */
+  get isRevokingTogether(): boolean {
+    return this.#revocation === 'together';
+  }
+
+  /** From now on each revoked partition goes to its next owner as soon as it is idle. */
+  releaseSeparately(): void {
+    if (this.isRevokingTogether) this.#revocation = 'one by one';
+  }
+
   /** The next step; undefined if there is nothing to do, or a step is under way. */
   nextStep(): Step | undefined {
     if (this.#step !== undefined) return undefined;
@@ -117,6 +129,7 @@ export class MemberState {
     const step = this.#step!;
     this.#step = undefined;
     if (step.kind === 'leave') this.sessionEnded();
+    if (step.kind === 'release' && this.#hasSession) this.#isConfirmed = false;
     const isReleased = step.kind === 'release' || step.kind === 'leave';
     const unstarted = this.held.all.filter(({ isStarted }) => !isStarted);
     for (const held of isReleased ? step.partitions : unstarted) this.#remove(held);
@@ -172,11 +185,6 @@ export class MemberState {
   /** The next loop begins with the first record that is not finished. */
   loopEnded(): void {
     this.#loop = 'ended';
-    this.recall();
-  }
-
-  /** Takes back all records that were handed out and not begun. */
-  recall(): void {
     for (const held of this.held.all) held.recall();
   }
 
@@ -221,6 +229,12 @@ export class MemberState {
   endWork(work: Work, isFinished: boolean): void {
     this.#running.delete(work);
     work.held.end(work, isFinished);
+  }
+
+  /** The work waits for a retry. The member may give up the partition meanwhile. */
+  suspendWork(work: Work): void {
+    this.#running.delete(work);
+    work.held.suspend(work);
   }
 
   /**
@@ -269,21 +283,22 @@ export class MemberState {
       return this.#goal === 'close' ? { kind: 'end' } : undefined;
     }
     const revoked = all.filter((held) => !this.#isKept(held));
-    if (revoked.length > 0) {
-      const isIdle = revoked.every((held) => this.#isIdle(held));
-      return isIdle ? { kind: 'release', partitions: revoked } : undefined;
-    }
+    const idle = revoked.filter((held) => this.#isIdle(held));
+    if (idle.length < revoked.length && this.#revocation !== 'one by one') return undefined;
+    if (idle.length > 0) return { kind: 'release', partitions: idle };
     // Joins last: a member still working on lost partitions would get new ones, and not read them.
     if (!this.#hasSession) return this.#isBlocked || this.#isStopped ? undefined : { kind: 'join' };
-    const known = new Set(all.map(partitionKey));
-    const added = [...this.#assigned.values()].filter((each) => !known.has(partitionKey(each)));
+    // By name: the partition of a recreated topic waits for that of the old one.
+    const added = [...this.#assigned.values()].filter(
+      ({ topic, partition }) => this.held.get(topic, partition) === undefined,
+    );
     if (added.length > 0 && !this.#isBlocked) return { kind: 'acquire', partitions: added };
     if (this.#isConfirmed) return undefined;
-    const owned = [...this.#assigned.values()].map(({ topicId, partition }) => ({
-      topicId,
-      partition,
-    }));
-    return { kind: 'confirm', partitions: owned };
+    const owned = [...this.#assigned.values(), ...revoked];
+    return {
+      kind: 'confirm',
+      partitions: owned.map(({ topicId, partition }) => ({ topicId, partition })),
+    };
   }
 
   #isKept(held: HeldPartition): boolean {
@@ -310,6 +325,12 @@ export class MemberState {
       if (!isOpen && !held.isPaused) held.recall();
       held.isPaused = !isOpen;
     }
+    const isRevoking =
+      this.#goal === 'read' &&
+      this.#hasSession &&
+      !this.held.all.every((held) => this.#isKept(held));
+    if (!isRevoking) this.#revocation = 'none';
+    else if (this.#revocation === 'none') this.#revocation = 'together';
   }
 
   #remove(held: HeldPartition): void {

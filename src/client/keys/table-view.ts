@@ -163,7 +163,7 @@ function changeOf(record: ConsumerRecord, reading: Reading): Change | Promise<Ch
     if (!parts.some(isPromise)) return rowOf(parts);
     const again = (): Promise<unknown[]> => Promise.all(partsOf(record, codec));
     return retries
-      .after(Promise.all(parts), record, again, () => isOpen(reading))
+      .after(Promise.all(parts), { place: record, decode: again, isWanted: () => isOpen(reading) })
       .then(rowOf, (cause: unknown) => ({ error: codec.unreadable(cause, partition, offset) }));
   } catch (cause) {
     return { error: codec.unreadable(cause, partition, offset) };

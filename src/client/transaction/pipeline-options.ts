@@ -5,6 +5,7 @@ import type { Serialization } from '../api/serialization.ts';
 import type { TransactionalProducerOptions } from '../api/transaction.ts';
 import { argumentError } from '../errors.ts';
 import { groupOptionNames } from '../group/group-options.ts';
+import { runOptionNames } from '../group/run/run-options.ts';
 import { milliseconds, onlyKnown, text } from '../options.ts';
 import { producerOptionNames } from '../producer/producer-options.ts';
 
@@ -28,14 +29,13 @@ export function splitOptions(
   const { commit: _, isolation: __, ...ofMember } = groupOptionNames;
   onlyKnown('a pipeline', options, {
     ...ofMember,
-    concurrency: true,
-    order: true,
+    ...runOptionNames,
     commitEveryMs: true,
     output: true,
     transactionalId: true,
     transactionTimeoutMs: true,
   });
-  const { concurrency, order, commitEveryMs, output = {}, ...rest } = options;
+  const { concurrency, order, timeoutMs, onError, commitEveryMs, output = {}, ...rest } = options;
   const { transactionalId, transactionTimeoutMs = 10_000, ...member } = rest;
   const { acks: _acks, idempotent: _idempotent, ...ofOutput } = producerOptionNames;
   onlyKnown('the `output` of a pipeline', output, ofOutput);
@@ -49,10 +49,7 @@ export function splitOptions(
       commitIntervalMs: milliseconds(intervalName, options[intervalName] ?? 100, 1),
       isolation: 'read_committed',
     },
-    run: {
-      ...(concurrency !== undefined && { concurrency }),
-      ...(order !== undefined && { order }),
-    },
+    run: { concurrency, order, timeoutMs, onError } as RunOptions,
     producer: {
       ...output,
       key: output.key ?? member.key ?? 'bytes',

@@ -30,10 +30,15 @@ export function finishedTo(held: HeldPartition): number {
 export class PipelineResults {
   /** A partition that comes back is a new object, so it has none of its old results. */
   readonly #byPartition = new Map<HeldPartition, Map<number, Result>>();
+  readonly #bytesByPartition = new WeakMap<HeldPartition, number>();
   #bytes = 0;
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  bytesOf(held: HeldPartition): number {
+    return this.#bytesByPartition.get(held) ?? 0;
   }
 
   /** Replaces the result of an earlier attempt. */
@@ -42,7 +47,7 @@ export class PipelineResults {
     this.#byPartition.set(held, results);
     let bytes = 0;
     for (const { record } of records) bytes += ProducerBatch.boundOf(record) + OVERHEAD_BYTES;
-    this.#bytes += bytes - (results.get(offset)?.bytes ?? 0);
+    this.#count(held, bytes - (results.get(offset)?.bytes ?? 0));
     if (records.length === 0) results.delete(offset);
     else results.set(offset, { offset, records, bytes });
   }
@@ -74,16 +79,21 @@ export class PipelineResults {
     for (const result of committed) {
       if (results?.get(result.offset) !== result) continue;
       results.delete(result.offset);
-      this.#bytes -= result.bytes;
+      this.#count(held, -result.bytes);
     }
   }
 
   /** The next owners of lost partitions make those results again. */
   removeLost(): void {
-    for (const [held, results] of this.#byPartition) {
+    for (const held of this.#byPartition.keys()) {
       if (!held.isLost) continue;
-      for (const { bytes } of results.values()) this.#bytes -= bytes;
+      this.#count(held, -this.bytesOf(held));
       this.#byPartition.delete(held);
     }
+  }
+
+  #count(held: HeldPartition, bytes: number): void {
+    this.#bytes += bytes;
+    this.#bytesByPartition.set(held, this.bytesOf(held) + bytes);
   }
 }

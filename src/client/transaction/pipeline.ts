@@ -1,16 +1,17 @@
 import type { HandlerContext } from '../api/group.ts';
 import type { Pipeline, PipelineHandler, PipelineOutput } from '../api/pipeline.ts';
 import type { AnyRecord, ClientEnv } from '../client-env.ts';
-import { RecordPuller } from '../consumer/consumer-pullers.ts';
 import { DecodeRetries } from '../consumer/decode-retries.ts';
-import type { Puller } from '../consumer/pull-iterator.ts';
 import { RecordDecoder } from '../consumer/record-decoder.ts';
 import { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { GroupDriver } from '../group/group-driver.ts';
 import { groupSettings } from '../group/group-options.ts';
 import type { GroupDeps } from '../group/group-start.ts';
-import { RecordRunner, runSettings } from '../group/record-runner.ts';
+import { CallContext } from '../group/run/handler-call.ts';
+import type { Job } from '../group/run/partition-jobs.ts';
+import { RecordRunner } from '../group/run/record-runner.ts';
+import { runSettings } from '../group/run/run-options.ts';
 import { isPromise } from '../is-promise.ts';
 import type { AnyOutgoing, EncodedRecord, Outbox } from '../producer/outbox.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
@@ -36,9 +37,6 @@ export class RunningPipeline {
   readonly #results = new PipelineResults();
   readonly #committer: PipelineCommitter;
   readonly #driver: GroupDriver;
-  #running = 0;
-  /** Ends the wait for space. */
-  #wake: (() => void) | undefined;
   #failure: { readonly error: unknown } | undefined;
 
   constructor(
@@ -76,7 +74,7 @@ export class RunningPipeline {
           : error;
       },
       member: () => this.#driver,
-      onDone: () => this.#wake?.(),
+      onDone: () => runner.review(),
       onFailed: (error) => {
         this.#failure = { error };
         this.#driver.stop();
@@ -89,15 +87,15 @@ export class RunningPipeline {
       { ...deps, onClosed: () => {} },
       this.#committer,
     );
-    const handle = (record: AnyRecord, context: HandlerContext) => this.#handle(record, context);
-    const runner = new RecordRunner(
-      order,
-      env.tracing?.handler(handle) ?? handle,
-      this.#driver,
-      deps.yielder,
-    );
-    const running = runner.run((source) => this.#limited(new RecordPuller(source, decoder)));
-    const done = this.#end(running);
+    const runner = new RecordRunner(order, (record, context) => this.#handle(record, context), {
+      env,
+      driver: this.#driver,
+      decoder,
+      yielder: deps.yielder,
+      logger: deps.logger,
+      mayStart: (job) => this.#hasSpaceFor(job),
+    });
+    const done = this.#end(runner.run());
     this.handle = Object.assign(done, {
       done,
       stop: () => this.#driver.stop(),
@@ -130,16 +128,15 @@ export class RunningPipeline {
   async #handle(record: AnyRecord, context: HandlerContext): Promise<void> {
     const held = this.#driver.state.held.get(record.topic, record.partition)!;
     const out = new Output(context, this.#transactor.outbox, this.#env);
-    this.#running++;
     try {
       await this.#handler(record, out);
       out.isOver = true;
       const records = out.records.some(isPromise) ? await this.#serialized(out) : out.records;
+      // After a timeout `onError` may skip the record, and then nothing of it must be written.
+      if (CallContext.isAborted(context)) return;
       this.#results.set(held, record.offset, records as EncodedRecord[]);
     } finally {
       out.isOver = true;
-      this.#running--;
-      this.#wake?.();
     }
     // One half is committed while the other one fills.
     if (this.#results.bytes >= this.#transactor.settings.bufferBytes / 2)
@@ -155,26 +152,14 @@ export class RunningPipeline {
     return deadline.race(Promise.all(records)).finally(() => deadline.dispose());
   }
 
-  /**
-   * If neither a handler nor a commit can free capacity, the results wait for a record that is
-   * still to be read.
-   */
-  get #isFull(): boolean {
-    if (this.#results.bytes < this.#transactor.settings.bufferBytes) return false;
-    return this.#running > 0 || this.#driver.state.held.all.some(isDue);
-  }
-
-  #limited(records: Puller<AnyRecord>): Puller<AnyRecord> {
-    return {
-      pull: () => (this.#isFull ? undefined : records.pull()),
-      wait: () =>
-        this.#isFull
-          ? new Promise((resolve) => {
-              this.#wake = () => resolve(true);
-            })
-          : records.wait(),
-      end: (failure) => records.end(failure),
-    };
+  /** A full buffer stops only the partitions that have more than their share of it. */
+  #hasSpaceFor(job: Job): boolean {
+    const { bufferBytes } = this.#transactor.settings;
+    const { held, oldest } = job.partition;
+    if (this.#results.bytes < bufferBytes) return true;
+    if (this.#results.bytesOf(held) < bufferBytes / this.#driver.state.held.all.length) return true;
+    // No commit can free the results behind the first unfinished record.
+    return job === oldest && !isDue(held);
   }
 }
 

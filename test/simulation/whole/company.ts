@@ -38,6 +38,8 @@ export class Violated extends Error {}
 export class Company {
   readonly world: ClusterWorld;
   readonly random: SimulatedRandom;
+  /** Draws how long handlers take. */
+  readonly handlers: SimulatedRandom;
   /** Draws what the programs do that know only one address. */
   readonly callers: SimulatedRandom;
   readonly model: Model;
@@ -57,6 +59,7 @@ export class Company {
     this.callers = world.scene.random.fork('callers');
     this.world = world;
     world.cluster.admin = { username: 'operator', password: passwordOf('operator') };
+    this.handlers = world.scene.random.fork('handlers');
     this.random = world.scene.random.fork('company');
     this.compressionConfigs = drawCompression(world.scene.random);
     this.storePartitions = this.random.pick([1, 1, 2]);

@@ -246,6 +246,16 @@ export async function readDeadLetters(
 const unfinished = ({ model }: Company, { finished }: Progress): Entry[] =>
   model.owed(SHARED).filter((one) => !isMarker(one) && !model.isOld(one) && !finished.has(one));
 
+/** Half of the members have handlers that take time, so that records finish out of order. */
+function drawWork(company: Company): () => Promise<void> | undefined {
+  const { handlers: random } = company;
+  if (random.chance(0.5)) return () => undefined;
+  return () => {
+    company.count('timed handlers');
+    return company.pause(random.pick([1, 5, 20, 20, 150]));
+  };
+}
+
 export function groupMember(company: Company): Program {
   const { model } = company;
   const check = deliveryCheck(company, 'group', model.group);
@@ -266,7 +276,11 @@ export function groupMember(company: Company): Program {
       group: GROUP,
       commitIntervalMs: 100,
     });
-    const done = member.run((record) => void handle(record.value, record));
+    const work = drawWork(company);
+    const done = member.run(async (record) => {
+      handle(record.value, record);
+      await work();
+    });
     return { done, close: () => member.close() };
   };
   const caller: CallingMember = {
@@ -314,12 +328,14 @@ export function pipeline(company: Company): Program {
         group: PIPELINE,
         transactionalId: PIPELINE,
       };
-      const done = client.pipeline(options, ({ value }, out) => {
+      const work = drawWork(company);
+      const done = client.pipeline(options, async ({ value }, out) => {
         for (const entry of model.entriesIn(value)) {
           company.note(`the pipeline gets ${describeEntry(entry)}`);
           check(entry);
           out.send({ topic: INVOICES, value: `${entry.serial}` });
         }
+        await work();
       });
       return { done, close: () => done.close() };
     },

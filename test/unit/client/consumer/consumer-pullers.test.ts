@@ -22,7 +22,7 @@ function setUp(serialization: unknown = 'string') {
     return { reader, batch: new BatchView(builder.build(base), 0) };
   });
   const source: BatchSource = {
-    take: () => batches.shift(),
+    take: () => batches[0] && { ...batches.shift(), generation: reader.generation },
     wait: async () => false,
     advance: (one, offset) => one.advance(offset),
     end() {},

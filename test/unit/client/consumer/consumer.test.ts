@@ -250,15 +250,18 @@ test('no more is fetched ahead than was allowed, plus one batch', async () => {
   const value = new Uint8Array(1000);
   for (let i = 0; i < 100; i++) await world.run(producer.send({ topic: 'orders', value }));
   const options = { topics: ['orders'], from: 'earliest', prefetchBytes: 5000 } as const;
-  const consumer = world.client.consumer(options);
-  const iterator = consumer[Symbol.asyncIterator]();
+  let fetched = 0;
+  world.wire.onFetched = ({ chargedBytes }) => {
+    fetched += chargedBytes;
+    return {};
+  };
+  const iterator = world.client.consumer(options)[Symbol.asyncIterator]();
   await world.run(iterator.next());
   await world.pass(1000);
-  const granted = () => world.wire.fetches.reduce((sum, { creditBytes }) => sum + creditBytes, 0);
-  expect(granted()).toBeLessThan(5000 + 1100);
+  expect(fetched).toBeLessThan(5000 + 1100);
   for (let i = 1; i < 50; i++) await world.run(iterator.next());
   await world.pass(1000);
-  expect(granted()).toBeLessThan(50 * 1100 + 5000);
+  expect(fetched).toBeLessThan(50 * 1100 + 5000);
 });
 
 test('a stream that breaks is opened again, and nothing is missed or repeated', async () => {

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { FetchBuffer } from '../../../../src/client/consumer/fetch-buffer.ts';
 import { PartitionReader } from '../../../../src/client/consumer/partition-reader.ts';
+import { RoundRobin } from '../../../../src/client/consumer/round-robin.ts';
 import { offset } from '../../../../src/model/ids.ts';
 import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
 
@@ -15,19 +16,16 @@ const joined = (...parts: Uint8Array[]) => new Uint8Array(Buffer.concat(parts));
 
 function setUp(endOffset = Number.POSITIVE_INFINITY) {
   const finished: PartitionReader[] = [];
-  const buffer = new FetchBuffer(true, (reader) => finished.push(reader));
-  const owner = {
-    held: 0,
-    release(bytes: number): void {
-      this.held -= bytes;
+  const buffer = new FetchBuffer({ checkCrcs: true, decompressedBytes: 0 }, new RoundRobin(), {
+    onShrunk() {},
+    onFinished(reader) {
+      finished.push(reader);
+      buffer.drop(reader);
     },
-  };
+  });
   const makeReader = (partition = 0) =>
     new PartitionReader({ topic: 'orders', partition }, 'id', { position: 0, endOffset });
-  const push = (reader: PartitionReader, bytes: Uint8Array) => {
-    owner.held += bytes.length;
-    buffer.push(reader, bytes, owner);
-  };
+  const push = (reader: PartitionReader, bytes: Uint8Array) => buffer.push(reader, bytes);
   const takeOffsets = () => {
     const offsets: number[] = [];
     for (let taken = buffer.take(); taken !== undefined; taken = buffer.take()) {
@@ -36,22 +34,22 @@ function setUp(endOffset = Number.POSITIVE_INFINITY) {
     }
     return offsets;
   };
-  return { buffer, owner, makeReader, push, takeOffsets, finished };
+  return { buffer, makeReader, push, takeOffsets, finished };
 }
 
-test('batches come in the order of arrival, and their bytes are released one by one', () => {
-  const { buffer, owner, makeReader, push } = setUp();
+test('partitions take turns, and their bytes are released one by one', () => {
+  const { buffer, makeReader, push } = setUp();
   const [a, b] = [makeReader(0), makeReader(1)];
   push(a, joined(batch(0, 2), batch(2, 3)));
   push(b, batch(0, 1));
-  const before = owner.held;
+  const before = buffer.totals.unreadBytes;
   const first = buffer.take();
   expect([first?.reader, first?.batch.baseOffset]).toEqual([a, 0]);
-  expect(owner.held).toBe(before - first!.batch.sizeInBytes);
-  expect(buffer.take()?.batch.baseOffset).toBe(2);
+  expect(buffer.totals.unreadBytes).toBe(before - first!.batch.sizeInBytes);
   expect(buffer.take()?.reader).toBe(b);
+  expect(buffer.take()?.batch.baseOffset).toBe(2);
   expect(buffer.take()).toBeUndefined();
-  expect(owner.held).toBe(0);
+  expect(buffer.bytes).toBe(0);
   expect([a.fetchOffset, b.fetchOffset]).toEqual([5, 1]);
 });
 
@@ -64,17 +62,17 @@ test('batches before the position are passed over', () => {
 });
 
 test('what was fetched before a move is dropped, and its bytes are released', () => {
-  const { owner, makeReader, push, takeOffsets } = setUp();
+  const { buffer, makeReader, push, takeOffsets } = setUp();
   const reader = makeReader();
   push(reader, batch(0, 2));
   reader.moveTo(50);
   push(reader, batch(50, 1));
   expect(takeOffsets()).toEqual([50]);
-  expect(owner.held).toBe(0);
+  expect(buffer.bytes).toBe(0);
 });
 
 test('a dropped reader goes back to what was handed out, and the others keep their batches', () => {
-  const { buffer, owner, makeReader, push, takeOffsets } = setUp();
+  const { buffer, makeReader, push, takeOffsets } = setUp();
   const [a, b] = [makeReader(0), makeReader(1)];
   push(a, joined(batch(0, 2), batch(2, 2)));
   push(b, batch(0, 1));
@@ -83,16 +81,16 @@ test('a dropped reader goes back to what was handed out, and the others keep the
   buffer.drop(a);
   expect([a.position, a.fetchOffset]).toEqual([1, 1]);
   expect(takeOffsets()).toEqual([0]);
-  expect(owner.held).toBe(0);
+  expect(buffer.bytes).toBe(0);
 });
 
 test('the end is told once, and what lies beyond is not handed out', () => {
-  const { owner, makeReader, push, takeOffsets, finished } = setUp(3);
+  const { buffer, makeReader, push, takeOffsets, finished } = setUp(3);
   const reader = makeReader();
   push(reader, joined(batch(0, 2), batch(2, 1), batch(3, 5), batch(8, 1)));
   expect(takeOffsets()).toEqual([0, 2]);
   expect(finished).toEqual([reader]);
-  expect(owner.held).toBe(0);
+  expect(buffer.bytes).toBe(0);
 });
 
 test('a gap at the end, left by compaction, ends the reading too', () => {
@@ -126,12 +124,12 @@ test('a mark from before a move is not reached', () => {
 });
 
 test('bytes that are no batches are refused when they come', () => {
-  const { buffer, owner, makeReader } = setUp();
+  const { buffer, makeReader } = setUp();
   const reader = makeReader();
   const cut = batch(0, 3).subarray(0, 40);
-  expect(() => buffer.push(reader, cut, owner)).toThrow('orders-0 cannot be read at offset 0');
+  expect(() => buffer.push(reader, cut)).toThrow('orders-0 cannot be read at offset 0');
   const endless = new Uint8Array(100);
-  expect(() => buffer.push(reader, endless, owner)).toThrow('cannot be read');
+  expect(() => buffer.push(reader, endless)).toThrow('cannot be read');
   expect(reader.fetchOffset).toBe(0);
 });
 

@@ -14,29 +14,12 @@ async function setUp(nodes = 2, partitions = 4) {
   return world;
 }
 
-const granted = (world: Awaited<ReturnType<typeof setUp>>) =>
-  world.wire.fetches.reduce((sum, { creditBytes }) => sum + creditBytes, 0);
-
 test('partitions of one leader are positioned by one request', async () => {
   const world = await setUp();
   const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest' });
   await world.run(consumer[Symbol.asyncIterator]().next());
   const positioned = world.wire.fetches.filter(({ positions }) => positions.length > 0);
   expect(positioned.map(({ positions }) => positions.length)).toEqual([2, 2]);
-});
-
-test('all streams together fetch no more ahead than was allowed', async () => {
-  const world = await setUp(4, 4);
-  const options = { topics: ['orders'], from: 'earliest', prefetchBytes: 20_000 } as const;
-  const consumer = world.client.consumer(options);
-  const iterator = consumer[Symbol.asyncIterator]();
-  await world.run(iterator.next());
-  await world.pass(1000);
-  expect(granted(world)).toBeLessThanOrEqual(20_000 + 1100);
-  const before = granted(world);
-  for (let i = 0; i < 15; i++) await world.run(iterator.next());
-  await world.pass(1000);
-  expect(granted(world) - before).toBeLessThanOrEqual(16 * 1100);
 });
 
 test('a stream that is refused again and again is opened with growing pauses', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { groupWorld, numbers, T0, valuesOf } from './group-world.ts';
+import { groupWorld, numbers, T0, valuesOf } from '../group-world.ts';
 
 /** A member that runs records with these keys. Their work ends when the test says so. */
 async function running(options, keys, cluster = {}) {

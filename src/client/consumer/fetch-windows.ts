@@ -1,0 +1,163 @@
+import type { Timers } from '../../env/ports.ts';
+import type { FetchWindowUpdate } from '../../rpc/api/log-messages.ts';
+import type { FetchBuffer } from './fetch-buffer.ts';
+import type { FetchConnection } from './fetch-connection.ts';
+import type { Lane } from './lane.ts';
+import type { PartitionReader } from './partition-reader.ts';
+import type { PrefetchBudget } from './prefetch-budget.ts';
+
+/** With smaller shares, the cost of each read would limit a topic with many partitions. */
+const MAX_SHARES = 256;
+/** A large share is refilled in such steps, which keeps a long link busy. */
+const REFILL_BYTES = 256 * 1024;
+
+export interface FetchWindowsDeps {
+  readonly timers: Timers;
+  readonly buffer: FetchBuffer;
+  readonly budget: PrefetchBudget;
+  /** May grow and shrink. */
+  readonly readers: readonly PartitionReader[];
+  /** Readers without a link may have room now, or the buffer has shrunk. */
+  onChange(): void;
+}
+
+/**
+ * Limits each partition to its share of `prefetchBytes`, so that a slow one leaves room for the
+ * others. As in HTTP/2, the broker sends no more than a partition's window, and the client raises
+ * that as it reads.
+ */
+export class FetchWindows {
+  readonly #prefetchBytes: number;
+  readonly #deps: FetchWindowsDeps;
+  /** The lanes with a backlog at their brokers. */
+  readonly #behind = new Set<Lane>();
+  readonly #toRefill = new Set<Lane>();
+  #isDue = false;
+
+  constructor(prefetchBytes: number, deps: FetchWindowsDeps) {
+    this.#prefetchBytes = prefetchBytes;
+    this.#deps = deps;
+  }
+
+  /** The window of a new position. Any partition may get records, so all count. */
+  get firstBytes(): number {
+    return this.#shareAmong(this.#deps.readers.length);
+  }
+
+  /** What the buffer has beyond its limit. Many partitions or large batches can cause that. */
+  get excessBytes(): number {
+    return this.#deps.buffer.bytes - 2 * this.#prefetchBytes;
+  }
+
+  /** Whether more of the partition is to be requested now. */
+  hasRoom(lane: Lane): boolean {
+    const share = this.#shareOf(lane);
+    const requested = Math.max(0, lane.reader.link?.windowBytes ?? 0);
+    return share - lane.bytes - requested >= Math.min(share / 2, REFILL_BYTES);
+  }
+
+  /** A position was sent. Until its response, the partition may have a backlog. */
+  begun(lane: Lane): void {
+    this.#behind.add(lane);
+  }
+
+  /** The partition is no longer fetched. */
+  ended(lane: Lane): void {
+    this.#behind.delete(lane);
+  }
+
+  /** A response for the lane's position has been buffered. */
+  arrived(lane: Lane, bytes: number, { hasWindow, hasMore }: ArrivalFacts): void {
+    const link = lane.reader.link!;
+    const { buffer, budget } = this.#deps;
+    // Brokers before 0.5.0 send until they get a stop. That takes a round trip, so the streams get
+    // little credit while the reader is the slower side.
+    const mustStop = !hasWindow && 2 * buffer.bytes > this.#prefetchBytes;
+    budget.totalBytes = mustStop ? this.#backlogShare : this.#prefetchBytes;
+    if (hasWindow) link.windowBytes -= bytes;
+    else if (!link.isStopped) {
+      link.isStopped = mustStop && lane.bytes >= this.#backlogShare;
+      link.windowBytes = link.isStopped ? 0 : Number.POSITIVE_INFINITY;
+      if (link.isStopped) link.connection.stop(lane.reader);
+    }
+    // A broker that may not send reports no new records either.
+    this.#setBehind(lane, hasMore || link.windowBytes <= 0);
+    if (this.excessBytes > 0) this.#adjustSoon();
+  }
+
+  // Hot path: runs for each batch.
+  shrunk(lane: Lane): void {
+    if (!this.hasRoom(lane)) return;
+    this.#toRefill.add(lane);
+    this.#adjustSoon();
+  }
+
+  /** Idle partitions leave their shares to those with a backlog. */
+  #shareOf(lane: Lane): number {
+    return lane.isBehind ? this.#backlogShare : this.firstBytes;
+  }
+
+  get #backlogShare(): number {
+    return this.#shareAmong(Math.max(this.#behind.size, this.#deps.buffer.filled.size));
+  }
+
+  #shareAmong(count: number): number {
+    return Math.ceil(this.#prefetchBytes / Math.min(Math.max(1, count), MAX_SHARES));
+  }
+
+  #setBehind(lane: Lane, isBehind: boolean): void {
+    if (isBehind) this.#behind.add(lane);
+    else this.#behind.delete(lane);
+    lane.isBehind = isBehind;
+    this.#deps.buffer.update(lane);
+  }
+
+  /** The changes of one turn share a request. */
+  #adjustSoon(): void {
+    if (this.#isDue) return;
+    this.#isDue = true;
+    this.#deps.timers.nextTurn(() => {
+      this.#isDue = false;
+      if (this.excessBytes > 0) this.#trim();
+      this.#refill();
+    });
+  }
+
+  /** A lane may have filled while it had the only backlog. It gives way to the others now. */
+  #trim(): void {
+    const share = this.#backlogShare;
+    for (const lane of this.#deps.buffer.filled) {
+      const { link, isHalted } = lane.reader;
+      if (isHalted || lane.bytes <= 2 * share || !lane.trim(share)) continue;
+      link?.connection.stop(lane.reader);
+      this.#setBehind(lane, true);
+      this.#deps.onChange();
+    }
+  }
+
+  #refill(): void {
+    const updates = new Map<FetchConnection, FetchWindowUpdate[]>();
+    for (const lane of this.#toRefill) {
+      const { link, topic, partition } = lane.reader;
+      if (!this.hasRoom(lane)) continue;
+      if (link === undefined || link.isStopped) {
+        lane.reader.link = undefined;
+        this.#deps.onChange();
+        continue;
+      }
+      const bytes = this.#shareOf(lane) - lane.bytes - link.windowBytes;
+      link.windowBytes += bytes;
+      if (!updates.has(link.connection)) updates.set(link.connection, []);
+      updates.get(link.connection)!.push({ topic, partition, bytes });
+    }
+    this.#toRefill.clear();
+    for (const [connection, ofStream] of updates) connection.raiseWindows(ofStream);
+  }
+}
+
+interface ArrivalFacts {
+  /** False if the broker is too old to know windows. */
+  readonly hasWindow: boolean;
+  /** The partition has records beyond the response. */
+  readonly hasMore: boolean;
+}

@@ -1,0 +1,194 @@
+import type { AsyncScope } from '../../../env/async-scopes.ts';
+import { type Backoff, backoffMs } from '../../../env/backoff.ts';
+import type { Logger } from '../../../telemetry/logger.ts';
+import type { Handler } from '../../api/group.ts';
+import type { AnyRecord, ClientEnv } from '../../client-env.ts';
+import type { EventLoopYielder } from '../../consumer/event-loop-yielder.ts';
+import type { Failure } from '../../consumer/pull-iterator.ts';
+import type { RecordDecoder } from '../../consumer/record-decoder.ts';
+import { every } from '../../every.ts';
+import type { GroupDriver, View } from '../group-driver.ts';
+import { HandlerCall } from './handler-call.ts';
+import { HandlerPool, type Outcome, placeOfRecord } from './handler-pool.ts';
+import { JobQueue, type JobQueueDeps } from './job-queue.ts';
+import { JobReader } from './job-reader.ts';
+import type { RunSettings } from './run-options.ts';
+import { StallWatch } from './stall-watch.ts';
+
+const TICK_MS = 1_000;
+const RETRY_BACKOFF: Backoff = { firstMs: 100, maxMs: 30_000 };
+
+export interface RecordRunnerDeps extends Partial<Pick<JobQueueDeps, 'mayStart'>> {
+  readonly env: ClientEnv;
+  readonly driver: GroupDriver;
+  readonly decoder: RecordDecoder<unknown, unknown>;
+  readonly yielder: EventLoopYielder;
+  readonly logger: Logger;
+}
+
+/**
+ * `run`: works on many records of a member at a time, in the order that was asked for. Records go
+ * from the `JobReader` through the `JobQueue` to the `HandlerPool`.
+ */
+export class RecordRunner implements View {
+  readonly kind = 'concurrent';
+  readonly #settings: RunSettings;
+  readonly #deps: RecordRunnerDeps;
+  readonly #driver: GroupDriver;
+  readonly #queue: JobQueue;
+  readonly #handlers: HandlerPool;
+  #recalls = 0;
+  #failure: Failure | undefined;
+  #isEnded = false;
+
+  constructor(settings: RunSettings, handler: Handler<AnyRecord>, deps: RecordRunnerDeps) {
+    const { driver, env, logger, mayStart } = deps;
+    const { fetching, session, closeTimeoutMs } = driver.settings;
+    const onFailed = (error: unknown): void => {
+      this.#failure ??= { error };
+      this.#wake();
+    };
+    this.#settings = settings;
+    this.#deps = deps;
+    this.#driver = driver;
+    this.#queue = new JobQueue(settings, {
+      maxBytes: fetching.prefetchBytes,
+      storesGaps: () => driver.commits.storesGaps,
+      mayStart,
+      unblock: (held) => driver.fetcher.unblock(held),
+      onFailed,
+    });
+    this.#handlers = new HandlerPool(settings, env.tracing?.handler(handler) ?? handler, {
+      env,
+      logger,
+      group: session.group,
+      closeTimeoutMs,
+      onEnded: (call, outcome) => this.#ended(call, outcome),
+      onFailed,
+    });
+  }
+
+  async run(): Promise<void> {
+    const { env, decoder, logger } = this.#deps;
+    const { fetcher, settings } = this.#driver;
+    const source = this.#driver.open(this);
+    const queue = this.#queue;
+    const stalls = new StallWatch(fetcher, logger, settings.session.group);
+    const stopTicks = every(env.timers, TICK_MS, () => {
+      this.#handlers.tick(TICK_MS);
+      if (!this.#isOver) stalls.tick(queue.partitions, this.#handlers.hasFreeSlot);
+      this.review();
+    });
+    const { buffer } = fetcher;
+    await this.#work(new JobReader(this.#settings, { source, buffer, decoder, queue }));
+    await this.#handlersEnded();
+    this.#isEnded = true;
+    stopTicks();
+    queue.close();
+    try {
+      if (this.#failure === undefined) this.#driver.throwIfFailed();
+    } catch (error) {
+      this.#failure = { error };
+    }
+    source.end(this.#failure);
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+
+  /** Must be called when `mayStart` may have another answer. */
+  review(): void {
+    if (this.#isEnded) return;
+    this.#queue.review();
+    this.#wake();
+  }
+
+  onChange(): void {
+    const { recalls } = this.#driver.state;
+    if (recalls !== this.#recalls) this.review();
+    this.#recalls = recalls;
+  }
+
+  onClosedBy(scopes: readonly AsyncScope[]): void {
+    for (const call of this.#handlers.running)
+      if (scopes.includes(call)) this.#driver.state.abandon(call);
+  }
+
+  onAbort(reason: unknown, which: 'all' | 'lost'): void {
+    for (const call of this.#handlers.running) {
+      if (which === 'lost' && !call.held.isLost) continue;
+      call.isGivenUp = true;
+      call.controller.abort(reason);
+    }
+  }
+
+  get #isOver(): boolean {
+    return this.#failure !== undefined || this.#driver.isInterrupted;
+  }
+
+  /** `run` has one wait, which new records and changes of the member end, too. */
+  #wake(): void {
+    this.#driver.fetcher.buffer.wake();
+  }
+
+  async #work(reader: JobReader): Promise<void> {
+    const { buffer } = this.#driver.fetcher;
+    while (!this.#isOver) {
+      let wait = this.#deps.yielder.pause();
+      if (wait === undefined) {
+        const hasRead = reader.read();
+        if (this.#isOver || this.#startJob() || hasRead) continue;
+        wait = buffer.whenWoken();
+      }
+      await wait;
+      this.#driver.checkSession();
+    }
+  }
+
+  /** False if no handler is free, or no job ready. */
+  #startJob(): boolean {
+    const job = this.#handlers.hasFreeSlot ? this.#queue.take() : undefined;
+    if (job === undefined) return false;
+    const call = new HandlerCall(job);
+    if (!job.isRecalled && this.#driver.state.beginWork(call)) void this.#handlers.run(call);
+    else this.#queue.remove(job);
+    return true;
+  }
+
+  #ended(call: HandlerCall, outcome: Outcome): void {
+    const { job, held } = call;
+    const { timers, random } = this.#deps.env;
+    if (outcome === 'retry' && !job.isRecalled) {
+      this.#driver.state.suspendWork(call);
+      this.#queue.suspend(job);
+      job.retryTimer = timers.after(backoffMs(RETRY_BACKOFF, job.attempts - 1, random), () => {
+        this.#queue.setReady(job);
+        this.#wake();
+      });
+    } else {
+      this.#driver.state.endWork(call, outcome === 'finished');
+      this.#queue.remove(job);
+      // The member may wait for this work to give up the partition.
+      if (outcome !== 'finished' || held.isPaused) this.#driver.update();
+    }
+    this.#wake();
+  }
+
+  /** A handler that hangs must not hide the error with which `run` is about to end. */
+  async #handlersEnded(): Promise<void> {
+    const { state, fetcher, settings } = this.#driver;
+    const { running } = this.#handlers;
+    let warning: { cancel(): void } | undefined;
+    while (running.size > 0 && !state.hasStoppedWaiting) {
+      const failure = this.#failure ?? state.failure;
+      if (failure !== undefined)
+        warning ??= this.#deps.env.timers.after(settings.closeTimeoutMs, () => {
+          const waitsFor = [...running].slice(0, 3).map(({ record }) => placeOfRecord(record));
+          this.#deps.logger.warn(
+            { err: failure.error, group: settings.session.group, waitsFor },
+            '`run` has failed and begins no more records, but still waits for other handlers',
+          );
+        });
+      await fetcher.buffer.whenWoken();
+    }
+    warning?.cancel();
+  }
+}

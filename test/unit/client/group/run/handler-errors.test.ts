@@ -1,0 +1,170 @@
+import { expect, test } from 'vitest';
+import { groupWorld, numbers, T0, valuesOf } from '../group-world.ts';
+
+const never = () => new Promise(() => {});
+const BROKEN = new Error('broken');
+
+async function withKeys(keys: string, partitionCount = 1) {
+  const world = await groupWorld(partitionCount);
+  await world.send(numbers(0, keys.length), (at) => ({
+    key: keys[at],
+    partition: at % partitionCount,
+  }));
+  return world;
+}
+
+test('a retry keeps its key, frees its slot, and backs off up to 30 s', async () => {
+  const { join, pass, elapsedMs, offsets } = await withKeys('aab');
+  const [begun, times, attempts] = [[], [], []];
+  const onError = async (error, { offset }, { attempt }) => {
+    attempts.push([error, offset, attempt]);
+    times.push(elapsedMs());
+    return attempt < 12 ? 'retry' : 'skip';
+  };
+  void join().run({ concurrency: 1, onError }, ({ offset }) => {
+    begun.push(offset);
+    if (offset === 0) throw BROKEN;
+  });
+  await pass(120_000);
+  expect(begun).toEqual([0, 2, ...Array(11).fill(0), 1]);
+  expect(attempts).toEqual(numbers(1, 13).map((attempt) => [BROKEN, 0, attempt]));
+  expect(times[1] - times[0]).toSatisfy((ms) => ms >= 50 && ms < 110);
+  expect(times[11] - times[10]).toSatisfy((ms) => ms >= 15_000 && ms < 30_100);
+  expect(await offsets()).toEqual([3]);
+});
+
+test.each([
+  ['returns nothing', () => {}, 'broken'],
+  ['throws', () => Promise.reject(new Error('no dead letter')), 'no dead letter'],
+])('run ends, and the record comes again, if onError %s', async (_, onError, message) => {
+  const { join, pass, failure } = await withKeys('aa');
+  const member = join();
+  const error = await failure(member.run({ onError }, () => Promise.reject(BROKEN)));
+  expect([error.message, error.record.offset]).toEqual([message, 0]);
+  const values = valuesOf(member);
+  await pass(1_000);
+  expect(values).toEqual([0, 1]);
+});
+
+test('a revocation does not wait for a backoff, and cancels the retry', async () => {
+  const { join, pass } = await withKeys('ab', 2);
+  const tried = [];
+  void join().run({ onError: () => 'retry' }, ({ value }) => {
+    tried.push(value);
+    throw BROKEN;
+  });
+  await pass(60_000);
+  const values = valuesOf(join());
+  await pass(500);
+  expect(values).toHaveLength(1);
+  tried.length = 0;
+  await pass(60_000);
+  expect(new Set(tried)).toEqual(new Set([1 - values[0]]));
+});
+
+test.each([
+  ['skip', 0],
+  ['retry', 1],
+])('a revocation waits for onError, whose %s then counts', async (choice, repeats) => {
+  const { join, pass } = await withKeys('ab', 2);
+  const decided = Promise.withResolvers();
+  void join().run({ onError: () => decided.promise }, () => Promise.reject(BROKEN));
+  await pass(1_000);
+  const second = join();
+  const values = valuesOf(second);
+  await pass(3_000);
+  expect(second.assignment).toEqual([]);
+  decided.resolve(choice);
+  await pass(1_000);
+  expect([second.assignment.length, values.length]).toEqual([1, repeats]);
+});
+
+test('a timeout aborts the signal, and the key waits until the handler has ended', async () => {
+  const { join, pass, sleep } = await withKeys('aa');
+  const events = [];
+  const onError = (error) => events.push(error.code) && 'retry';
+  void join().run({ timeoutMs: 100, onError }, async ({ offset }, { signal }) => {
+    if (events.push(`begins ${offset}`) === 1) await sleep(2_000);
+    events.push(signal.aborted);
+  });
+  await pass(5_000);
+  expect(events).toEqual([
+    'begins 0',
+    true,
+    'REQUEST_TIMED_OUT',
+    'begins 0',
+    false,
+    'begins 1',
+    false,
+  ]);
+});
+
+test('run rejects if a handler ignores its timeout, and the next one begins with that record', async () => {
+  const { join, pass, failure } = await withKeys('aa');
+  const member = join({ closeTimeoutMs: 500 });
+  const error = await failure(member.run({ timeoutMs: 100, onError: () => 'skip' }, never));
+  expect(error.message).toMatch(/offset 0 of t-0 .* 100 ms .* 500 ms later/);
+  const values = valuesOf(member);
+  await pass(1_000);
+  expect(values).toEqual([0, 1]);
+});
+
+test('a pipeline writes nothing of a record that timed out and was skipped', async () => {
+  const { client, cluster, pass, sleep } = await withKeys('aa');
+  await cluster.addTopic('out');
+  const options = { group: 'g', topics: ['t'], timeoutMs: 100, onError: () => 'skip' };
+  void client.pipeline(options, async ({ offset, value }, out) => {
+    out.send({ topic: 'out', value });
+    if (offset === 0) await sleep(200);
+  });
+  await pass(3_000);
+  expect(await cluster.values('out')).toEqual(['1']);
+});
+
+test('a handler that runs for over a minute is reported', async () => {
+  const { join, pass, warnings } = await withKeys('ab');
+  void join().run(never);
+  await pass(59_000);
+  expect(warnings()).toEqual([]);
+  await pass(30_000);
+  expect(warnings()).toEqual([expect.stringContaining('has run for over a minute')]);
+});
+
+test.each([
+  ['a handler', '1', 'broken'],
+  ['a deserializer', '{', 'offset 0 of t-1 cannot be read'],
+])('a hanging handler does not hide the error of %s', async (_, value, text) => {
+  const { join, send, pass, warnings } = await withKeys('a', 2);
+  void join({ closeTimeoutMs: 500 }).run(({ partition }) =>
+    partition === 0 ? never() : Promise.reject(BROKEN),
+  );
+  await pass(1_000);
+  await send([value], () => ({ partition: 1 }));
+  await pass(1_000);
+  expect(warnings()).toEqual([expect.stringContaining(text)]);
+});
+
+test('a pause and a seek during a backoff keep the order of the key', async () => {
+  const { join, pass, run } = await withKeys('aaa');
+  const member = join();
+  const finished = [];
+  void member.run({ onError: () => 'retry' }, ({ offset }) =>
+    offset === 0 ? Promise.reject(BROKEN) : finished.push(offset),
+  );
+  await pass(2_000);
+  member.pause([T0]);
+  member.resume([T0]);
+  await pass(2_000);
+  expect(finished).toEqual([]);
+  await run(member.seek({ ...T0, offset: 1 }));
+  await pass(100);
+  expect(finished).toEqual([1, 2]);
+});
+
+test('wrong options are refused by name', async () => {
+  const member = (await groupWorld()).join();
+  await expect(member.run({ onError: 'retry' }, never)).rejects.toThrow(
+    '`onError` must be a function',
+  );
+  await expect(member.run({ timeoutMs: 0 }, never)).rejects.toThrow('timeoutMs');
+});

@@ -1,0 +1,215 @@
+import { expect, test } from 'vitest';
+import { SimulatedRandom } from '../../../../simulation/env/simulated-random.ts';
+import { groupWorld, numbers, T0, valuesOf, ways } from '../group-world.ts';
+
+const never = () => new Promise(() => {});
+
+test.each(ways)('%s: a quiet partition waits for one round of turns', async (way, read) => {
+  const { send, join, sleep, pass } = await groupWorld(3);
+  for (const _ of numbers(0, 10)) await send(numbers(0, 200), (at) => ({ partition: at % 2 }));
+  const begun = [];
+  void read(join(), ({ partition }) => begun.push(partition) && sleep(20));
+  await pass(1_000);
+  await send([0], () => ({ partition: 2 }));
+  begun.length = 0;
+  await pass(5_000);
+  expect(begun.slice(0, way === 'batches()' ? 201 : 18)).toContain(2);
+});
+
+test.each([16, 15])('a quiet partition gets a slot from %i keys with long chains', async (keys) => {
+  const { send, join, sleep, pass } = await groupWorld(2);
+  await send(numbers(0, 3_200), (at) => ({
+    key: keys === 15 && at === 0 ? 'hangs' : `${at % keys}`,
+  }));
+  const begun = [];
+  void join({ key: 'string' }).run(({ key, partition }) =>
+    key === 'hangs' ? never() : begun.push(partition) && sleep(20),
+  );
+  await pass(1_000);
+  await send([0], () => ({ partition: 1 }));
+  await pass(30);
+  expect(begun).toContain(1);
+});
+
+test('a hot key runs without a break, also while all handlers are taken', async () => {
+  const { send, join, sleep, pass } = await groupWorld(12);
+  await send(numbers(0, 4_400), (at) =>
+    at % 11 === 0 ? { key: 'hot' } : { key: `${at}`, partition: at % 12 },
+  );
+  let [hot, all] = [0, 0];
+  void join({ key: 'string' }).run(({ key }) => {
+    if (++all <= 3_200 && key === 'hot') hot++;
+    return sleep(20);
+  });
+  await pass(6_000);
+  expect(hot).toBeGreaterThan(0.85 * (3_200 / 16));
+});
+
+test.each([
+  ['4,096 records', 5_000, 1, {}, 4_097],
+  ['three quarters of prefetchBytes', 500, 999, { prefetchBytes: 100_000 }, 76],
+])(
+  'a hanging key stops only its partition, after %s',
+  async (_, count, bytes, options, position) => {
+    const { send, join, pass } = await groupWorld(2);
+    for (const __ of numbers(0, 50))
+      await send(Array(count / 50).fill('1'.repeat(bytes)), () => ({ key: 'k' }));
+    const member = join(options);
+    let others = 0;
+    void member.run(({ partition }) => (partition === 0 ? never() : others++));
+    await pass(1_000);
+    await send(numbers(0, 50), () => ({ partition: 1 }));
+    await pass(100);
+    expect([member.position(T0), others]).toEqual([position, 50]);
+  },
+);
+
+test.each(['none', 'gzip'])(
+  'stalled partitions give up a buffer that their batches fill: %s',
+  async (compression) => {
+    const { client, join, pass, run } = await groupWorld(20);
+    const producer = client.producer({ value: 'string', compression });
+    for (const partition of numbers(0, 20))
+      await run(
+        producer.sendBatch(Array(100).fill({ topic: 't', partition, value: '1'.repeat(100) })),
+      );
+    const released = Promise.withResolvers();
+    const begun = numbers(0, 20).map(() => []);
+    void join({ prefetchBytes: 20_000 }).run({ order: 'partition', concurrency: 32 }, (record) => {
+      begun[record.partition].push(record.offset);
+      return released.promise;
+    });
+    await pass(500);
+    expect(begun.flat().length).toSatisfy((count) => count > 0 && count < 10);
+    await pass(15_000);
+    expect(begun).toEqual(Array(20).fill([0]));
+    released.resolve();
+    await pass(2_000);
+    expect(begun).toEqual(Array(20).fill(numbers(0, 100)));
+  },
+);
+
+test('a partition stops where its commit is full, so the next owner repeats nothing', async () => {
+  const { send, join, pass, run } = await groupWorld();
+  const random = new SimulatedRandom(1);
+  const COUNT = 130_000;
+  for (const _ of numbers(0, 13))
+    await send(Array(COUNT / 13).fill(0), () => (random.chance(1 / 30) ? { key: 'slow' } : {}));
+  const times = new Uint8Array(COUNT);
+  const first = join({ closeTimeoutMs: 0 });
+  void first.run(({ key, offset }) => (key === null ? times[offset]++ : never()));
+  await pass(3_000);
+  expect(first.position(T0)).toBeGreaterThan(50_000);
+  await run(first.close());
+  void join().run(({ offset }) => times[offset]++);
+  await pass(3_000);
+  expect(new Set(times)).toEqual(new Set([1]));
+});
+
+test('gaps that the program keeps open with begin do not stop run', async () => {
+  const { send, join, pass } = await groupWorld();
+  await send(numbers(0, 12_000));
+  const member = join({ commit: 'manual' });
+  let handled = 0;
+  void member.run((record) => (handled++ % 2 === 0 ? member.begin(record) : member.finish(record)));
+  await pass(2_000);
+  expect(handled).toBe(12_000);
+});
+
+test('a member whose broker refuses metadata stays within 4,096 records of a hanging one', async () => {
+  const { send, join, pass } = await groupWorld(1, {
+    settings: { 'offset.metadata.max.bytes': '0' },
+  });
+  const member = join();
+  void member.run(({ offset }) => offset === 0 && never());
+  await send([0, 1]);
+  await pass(2_000);
+  await send(numbers(2, 5_000));
+  await pass(1_000);
+  expect(member.position(T0)).toBe(4_096);
+});
+
+test.each([
+  ['its distance', {}, 4_096, 4_096],
+  ['its results', { bufferBytes: 100_000 }, 300, 600],
+])(
+  'a hanging record stops only its partition of a pipeline, by %s',
+  async (_, output, least, most) => {
+    const { client, cluster, send, pass } = await groupWorld(2);
+    await cluster.addTopic('out');
+    await send(numbers(0, 5_000));
+    const released = Promise.withResolvers();
+    const begun = [0, 0];
+    const options = { group: 'g', topics: ['t'], output, onError: () => 'retry' };
+    void client.pipeline(options, async ({ partition, value }, out) => {
+      if (++begun[partition] === 1 && partition === 0) await released.promise;
+      out.send({ topic: 'out', value });
+    });
+    await pass(2_000);
+    await send(numbers(0, 1_000), () => ({ partition: 1 }));
+    await pass(2_000);
+    expect(begun[0]).toSatisfy((count) => count >= least && count <= most);
+    expect(await cluster.values('out')).toHaveLength(1_000);
+    // The full partition needs its first record again.
+    released.reject(new Error('broken'));
+    await pass(5_000);
+    expect(await cluster.values('out')).toHaveLength(6_000);
+  },
+);
+
+/** A member of 12 partitions, each with a handler that runs until `end`. */
+async function busyMember(options = {}) {
+  const world = await groupWorld(12);
+  await world.send(numbers(0, 12), (partition) => ({ partition }));
+  const calls = numbers(0, 12).map(() => Promise.withResolvers());
+  const revoked = [];
+  const first = world.join({ ...options, onRevoked: ({ length }) => void revoked.push(length) });
+  void first.run(({ partition }) => calls[partition].promise);
+  await world.pass(1_000);
+  const end = (partitions) => partitions.map((partition) => calls[partition].resolve());
+  return { ...world, first, revoked, end };
+}
+
+test('a long handler keeps only its own partition from the next owner', async () => {
+  const { first, join, end, pass, revoked } = await busyMember();
+  end(numbers(0, 11));
+  const second = join();
+  const values = valuesOf(second);
+  await pass(900);
+  expect(revoked).toEqual([]);
+  await pass(500);
+  expect([revoked, second.assignment.length]).toEqual([[5], 5]);
+  // A newer assignment arrives during the partial release.
+  const third = join();
+  const more = valuesOf(third);
+  await pass(2_000);
+  end([11]);
+  await pass(2_000);
+  const owned = [first, second, third].map(({ assignment }) =>
+    assignment.map((one) => one.partition),
+  );
+  expect([owned.map(({ length }) => length), new Set(owned.flat()).size]).toEqual([[4, 4, 4], 12]);
+  expect([...values, ...more]).toEqual([]);
+});
+
+test('partitions return to a member whose handler still runs, and nothing is repeated', async () => {
+  const { first, join, end, pass, run, offsets, warnings } = await busyMember();
+  end(numbers(0, 11));
+  const second = join();
+  await pass(2_000);
+  await run(second.close());
+  await pass(2_000);
+  expect(first.assignment).toHaveLength(12);
+  end([11]);
+  await pass(2_000);
+  expect([await offsets(), warnings()]).toEqual([Array(12).fill(1), []]);
+});
+
+test('a partial release does not restart rebalanceTimeoutMs', async () => {
+  const { join, end, pass } = await busyMember({ rebalanceTimeoutMs: 3_000 });
+  const second = join();
+  await pass(2_500);
+  end(numbers(0, 11));
+  await pass(1_000);
+  expect(second.assignment).toHaveLength(12);
+});

@@ -1,5 +1,5 @@
 import { nextTurn } from '../env/abortable.ts';
-import { forEachLimited, SerialQueue } from '../env/concurrency.ts';
+import { forEachLimited, Semaphore, SerialQueue } from '../env/concurrency.ts';
 import type { Clock, FileSystem, Random, DiskSpace as Space, Timers } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
 import { assert } from '../model/assert.ts';
@@ -83,11 +83,13 @@ export interface LogDirectoryOwner extends LoaderOwner {
  */
 const RETENTION_LOGS_PER_TURN = 1_000;
 /** It also yields before a log with more producers than this. */
-const MANY_PRODUCERS = 100;
+const MANY_PRODUCERS = 1_000;
 /** How many logs save their indexes at a time before the checkpoints are written. */
 const PREPARE_LIMIT = 2;
 /** How many logs are closed at a time. Concurrent fsyncs cost little more than one. */
 const CLOSED_AT_A_TIME = 64;
+/** Fewer of those with many producers, as their snapshots are in memory meanwhile. */
+const CROWDED_AT_A_TIME = 4;
 /**
  * How many logs are closed or recovered at a time for a new name. Other logs need the threads, too.
  */
@@ -520,9 +522,11 @@ export class LogDirectory {
     const logs = [...this.#logs.values()].sort((a, b) => b.sizeInBytes - a.sizeInBytes);
     const { clock } = this.#ports;
     const hurryAtMs = clock.monotonicMs() + SAVING_MS;
+    const crowded = new Semaphore(CROWDED_AT_A_TIME);
+    const close = (log: Log) => log.close({ isInHurry: clock.monotonicMs() > hurryAtMs });
     try {
       await forEachLimited(logs, CLOSED_AT_A_TIME, (log) =>
-        log.close({ isInHurry: clock.monotonicMs() > hurryAtMs }),
+        log.producers.size > MANY_PRODUCERS ? crowded.run(() => close(log)) : close(log),
       );
       await this.#retired.settled();
       // Last, so that a crash before this point counts as an unclean stop.

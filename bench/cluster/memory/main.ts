@@ -5,13 +5,18 @@ import { sleep } from '../../load/clock.ts';
 import { ClusterNodes, ENTRY } from '../nodes.ts';
 import { loopback } from '../wires.ts';
 import { emptyQueues } from './empty-queues.ts';
+import { keyIndexes, segmentIndexes } from './indexes.ts';
 import { manyKeys, retries } from './jobs.ts';
+import { shortProducers } from './producers.ts';
 import { PARTITIONS, type StateLoad, TOPIC } from './state-load.ts';
 
 export const STATE_LOADS: Readonly<Record<string, StateLoad>> = {
   retries,
   keys: manyKeys,
   queues: emptyQueues,
+  producers: shortProducers,
+  'key-indexes': keyIndexes,
+  'segment-indexes': segmentIndexes,
 };
 
 const MIB = 1024 ** 2;

@@ -8,6 +8,7 @@ import {
   type Offset,
   offset,
 } from '../../model/ids.ts';
+import { firstBeyond } from './entry-table.ts';
 
 /** Records from `startOffset` up to the next entry were appended under `epoch`. */
 export interface EpochStart {
@@ -53,7 +54,10 @@ export class LeaderEpochs {
 
   /** The epoch of the record at `offset`, or of the next one to be written; -1 if unknown. */
   epochAt(offset: Offset): LeaderEpoch {
-    return this.#entries.findLast((entry) => entry.startOffset <= offset)?.epoch ?? NO_LEADER_EPOCH;
+    // Each batch that is read asks, and a log that is kept for ever has seen many elections.
+    const entries = this.#entries;
+    const next = firstBeyond(entries.length, (at) => entries[at]!.startOffset > offset);
+    return entries[next - 1]?.epoch ?? NO_LEADER_EPOCH;
   }
 
   /**

@@ -348,4 +348,23 @@ export const logScripts: readonly CrashScript<Expected>[] = [
     session.close(),
   ),
   script('a clean stop', { broker: lazy }, threeSegments, (session) => session.close()),
+  script(
+    'an index that is thinned',
+    {
+      broker: { ...eager, producerSnapshotBytes: 1 },
+      topic: { indexIntervalBytes: 0 },
+      limits: { offHeapBytes: 330 },
+    },
+    async (session) => {
+      // The next entry makes the index grow beyond the budget.
+      for (let at = 0; at < 17; at++) await session.appendDurably('a', { producer: 0 });
+      await session.sleep(50);
+    },
+    async (session) => {
+      for (let at = 0; at < 2; at++) {
+        await session.appendDurably('a', { producer: 0 });
+        await session.sleep(50);
+      }
+    },
+  ),
 ];

@@ -10,6 +10,7 @@ import {
   type TopicPartition,
   topicId,
 } from '../../../src/model/ids.ts';
+import type { StateLimits } from '../../../src/model/state-budget.ts';
 import { noMetrics } from '../../../src/telemetry/no-metrics.ts';
 import { brokerConfig, budgetOf, makeBatch, smallTopic } from '../../unit/log/log-world.ts';
 import type { SimulatedMachine } from '../env/simulated-env.ts';
@@ -25,6 +26,7 @@ import type { CrashKind } from './explorer.ts';
 export interface SessionSettings {
   readonly topic?: Partial<TopicLogConfig>;
   readonly broker?: Partial<LogConfig>;
+  readonly limits?: Partial<StateLimits>;
 }
 
 /** Of the records in a compacted topic. */
@@ -319,7 +321,7 @@ export function openDirectory(
   const { expected, complaints } = opening;
   return LogDirectory.open(
     { path: ROOT, config: { ...brokerConfig, ...settings.broker }, flusherConcurrency: 2 },
-    { ...machine.env, metrics: noMetrics, budget: budgetOf(machine.env) },
+    { ...machine.env, metrics: noMetrics, budget: budgetOf(machine.env, settings.limits) },
     {
       describe: (_, id) => {
         const known = expected.find((log) => log.topicId === id);

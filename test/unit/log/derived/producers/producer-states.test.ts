@@ -122,6 +122,14 @@ describe('producer states', () => {
     expect(known(states)).toEqual([id]);
   });
 
+  it('take a producer for idle only if its last batch is before the retry horizon', () => {
+    const { table } = statesAfter({ sequence: 0 }, { sequence: 1 });
+    table.learnHorizon(1, offset(9), 5000);
+    expect(table.idleBytes).toBe(0);
+    table.learnHorizon(2, offset(9), 5000);
+    expect(table.recentBytes).toBe(0);
+  });
+
   it('keep a producer recent whose marker may lie beyond the retry horizon', () => {
     const states = statesAfter({ sequence: 0, isTransactional: true });
     states.appendMarker({ producerId: id, producerEpoch: 0 }, 4, 5000);

@@ -7,10 +7,14 @@ import { type NeedsPermit, type Permit, SMALL_RESPONSE_BYTES } from './large-res
 
 /** The most that a request brings, unless one batch is larger. */
 const READ_BYTES = 512 * 1024;
+const MIN_READ_BYTES = 16 * 1024;
 /** Shared by the streams of a session. Three leaders can each send a whole read. */
 export const CREDIT_BYTES: number = 3 * READ_BYTES;
 /** A leader that hangs holds up the others for so long. */
 const RESPONSE_TIMEOUT_MS = 1_000;
+
+const asReadSize = (bytes: number): number =>
+  Math.min(READ_BYTES, Math.max(MIN_READ_BYTES, Math.ceil(bytes)));
 
 interface Announcement {
   readonly connection: FetchConnection;
@@ -26,7 +30,8 @@ interface Announcement {
  * records, so a near leader cannot starve a far one. `RecordCache` drives it.
  */
 export class FetchQueue implements FetchControl {
-  readonly maxPartitionBytes: number = READ_BYTES;
+  /** The turn of one partition. A leader fixes it when it is given a position. */
+  readonly maxPartitionBytes: number;
   #isRefetching = false;
   readonly #timers: Timers;
   readonly #fetcher: () => Fetcher;
@@ -40,7 +45,8 @@ export class FetchQueue implements FetchControl {
     | undefined;
   #lastRequested: { readonly reader: PartitionReader; endOffset: number } | undefined;
 
-  constructor(timers: Timers, fetcher: () => Fetcher, onRecords: () => void) {
+  constructor(timers: Timers, fetcher: () => Fetcher, onRecords: () => void, turnBytes: number) {
+    this.maxPartitionBytes = asReadSize(turnBytes);
     this.#timers = timers;
     this.#fetcher = fetcher;
     this.#onRecords = onRecords;
@@ -62,7 +68,7 @@ export class FetchQueue implements FetchControl {
 
   /** Records that are sent unasked may arrive after the call, and be evicted again and again. */
   get announceAboveBytes(): number {
-    return this.isRefetching ? 1 : SMALL_RESPONSE_BYTES;
+    return this.isRefetching ? 1 : Math.min(SMALL_RESPONSE_BYTES, this.maxPartitionBytes);
   }
 
   /** Set while a leader's response is due. */
@@ -96,8 +102,12 @@ export class FetchQueue implements FetchControl {
     if (hasRecords) this.#onRecords();
   }
 
-  /** Requests the records of the oldest announcement, if there is one and no response is due. */
-  requestNext(permit: Permit): NeedsPermit | undefined {
+  /**
+   * Requests the records of the oldest announcement, if there is one and no response is due.
+   *
+   * @param wantedBytes the leader adds further turns up to this size
+   */
+  requestNext(permit: Permit, wantedBytes: number): NeedsPermit | undefined {
     if (this.#awaited !== undefined) return undefined;
     this.#resume();
     for (const [nodeId, { connection, reader, link, bytes }] of this.#announcements) {
@@ -108,7 +118,7 @@ export class FetchQueue implements FetchControl {
       this.#announcements.delete(nodeId);
       // Also an outdated announcement holds up its stream until then. After an eviction only one
       // partition is fetched, as those behind it might be evicted unread every time.
-      connection.sendAnnounced(this.#isRefetching ? 0 : READ_BYTES);
+      connection.sendAnnounced(this.#isRefetching ? 0 : asReadSize(wantedBytes));
       if (!isCurrent) continue;
       this.waitFor([reader]);
       break;

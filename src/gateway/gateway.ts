@@ -70,7 +70,7 @@ export class Gateway {
     this.#writes = new RunningWrites(node.requestMemoryBytes);
     this.#responses = new LargeResponses(node.requestMemoryBytes, node.env.timers);
     this.#clients = new Clients(node, this.#writes, TIMEOUT_MS);
-    this.#sessions = new Sessions(memoryBytes, () => this.#reads.dropIdle());
+    this.#sessions = new Sessions(memoryBytes, node.env.random, () => this.#reads.dropIdle());
     this.#reads = new TopicReads(this.#sessions);
     this.#members = new Members(node, this.#sessions);
     const suspects = new CallerSuspects();

@@ -15,6 +15,11 @@ import { RecordCache, USUAL_LIMIT } from './records.ts';
 import { invalid } from './statuses.ts';
 
 const MAX_TOPICS = 1_000;
+/**
+ * A new record waits for one turn of each partition with a backlog. So a turn is one response of
+ * records this small.
+ */
+const SMALL_RECORD_BYTES = 128;
 
 export function groupOf(call: Call, request: ConsumeRequest): Subject {
   const topics = [...new Set(request.topics)].sort();
@@ -55,7 +60,7 @@ class GroupSource implements Source {
 
   constructor(
     { node, caller, client }: Call,
-    { group, topics, fromLatest }: ConsumeRequest,
+    { group, topics, fromLatest, limit }: ConsumeRequest,
     logger: Logger,
     onRecords: () => void,
   ) {
@@ -67,7 +72,8 @@ class GroupSource implements Source {
       clientId: caller.clientId || 'varve-consume',
     } as const;
     const settings = groupSettings(options, client.deps);
-    this.#records = new RecordCache(node.env.timers, onRecords);
+    const turnBytes = (limit || USUAL_LIMIT) * SMALL_RECORD_BYTES;
+    this.#records = new RecordCache(node.env.timers, onRecords, turnBytes);
     const deps = { ...client.deps, logger, control: this.#records.queue };
     this.#driver = new GroupDriver(settings, options, node.env, deps);
     this.#batches = this.#driver.open({

@@ -1,3 +1,4 @@
+import type { Random } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { MemoryPool } from '../model/memory-pool.ts';
 import { SMALL_RESPONSE_BYTES } from './large-responses.ts';
@@ -30,13 +31,15 @@ const SESSION_BYTES = 64 * 1024;
 export class Sessions {
   readonly #sessions: MemoryPool<Session>;
   readonly #caches: MemoryPool<Session>;
+  readonly #random: Random;
   readonly #endIdleReader: () => boolean;
   #isClosed = false;
 
   /** @param endIdleReader ends a session that only saves time; false if there is none */
-  constructor(limitBytes: number, endIdleReader: () => boolean) {
+  constructor(limitBytes: number, random: Random, endIdleReader: () => boolean) {
     this.#sessions = new MemoryPool(limitBytes);
     this.#caches = new MemoryPool(limitBytes);
+    this.#random = random;
     this.#endIdleReader = endIdleReader;
   }
 
@@ -76,9 +79,7 @@ export class Sessions {
     const fits = (): boolean => caches.usedBytes() <= sessions.freeBytes;
     while (!fits()) if (!this.#endIdleReader()) break;
     if (fits()) return;
-    for (const each of caches.evictionOrder()) {
-      // A few records are not worth a second fetch.
-      if (caches.bytesOf(each)! <= SMALL_RESPONSE_BYTES) continue;
+    for (const each of this.#evictableCaches()) {
       each.dropRecords?.();
       if (each.recordBytes === 0) caches.release(each);
       if (fits()) return;
@@ -93,6 +94,20 @@ export class Sessions {
   /** Takes no new sessions. */
   close(): void {
     this.#isClosed = true;
+  }
+
+  /**
+   * Those of the largest user first, in random order. Callers take turns, so the oldest cache is the
+   * one that is needed next, and evicting it would make every call fetch again.
+   */
+  *#evictableCaches(): Generator<Session> {
+    const caches = this.#caches;
+    // A few records are not worth a second fetch.
+    const large = caches
+      .evictionOrder()
+      .filter((each) => caches.bytesOf(each)! > SMALL_RESPONSE_BYTES);
+    for (const own of Map.groupBy(large, ({ principal }) => principal).values())
+      while (own.length > 0) yield* own.splice(this.#random.uint32() % own.length, 1);
   }
 
   #tryFree(bytes: number): boolean {

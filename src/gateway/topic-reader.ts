@@ -9,7 +9,7 @@ import { type Call, type ReadCall, TIMEOUT_MS } from './call.ts';
 import { CREDIT_BYTES } from './fetch-queue.ts';
 import type { NeedsPermit } from './large-responses.ts';
 import { LongPolls } from './long-polls.ts';
-import { RecordCache } from './records.ts';
+import { FIRST_RECORD_BYTES, RecordCache } from './records.ts';
 import type { Session } from './sessions.ts';
 import { loggerInto } from './warnings.ts';
 
@@ -58,6 +58,7 @@ export class TopicReader implements Session {
   constructor(
     { node, caller, client }: Call,
     { topic, first, offsets, skipDeleted }: ReadStart,
+    limit: number,
     { onResize, onEnd }: { readonly onResize: () => void; readonly onEnd: () => void },
   ) {
     const { env } = node;
@@ -83,7 +84,7 @@ export class TopicReader implements Session {
       client.deps,
     );
     this.#onResize = onResize;
-    this.#records = new RecordCache(env.timers, onResize);
+    this.#records = new RecordCache(env.timers, onResize, limit * FIRST_RECORD_BYTES);
     const fetcher = new Fetcher(
       settings,
       env,

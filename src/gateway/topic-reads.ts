@@ -113,7 +113,8 @@ export class TopicReads {
     leftMs: () => number,
   ): Promise<{ reader: TopicReader; records: Record[] } | NeedsPermit> {
     const [kept] = this.#idle.get(key) ?? [];
-    for (let reader = kept ?? this.#open(call, start); ; reader = this.#open(call, start)) {
+    const open = (): TopicReader => this.#open(call, start, limit);
+    for (let reader = kept ?? open(); ; reader = open()) {
       this.#unpark(reader);
       try {
         const read = await reader.read(call, limit, leftMs());
@@ -133,9 +134,9 @@ export class TopicReads {
     for (const reader of this.#readers.keys()) reader.end(new ApiError(Errors.BROKER_STOPPING));
   }
 
-  #open(call: Call, start: ReadStart): TopicReader {
+  #open(call: Call, start: ReadStart, limit: number): TopicReader {
     return this.#sessions.add(call.caller.principal, () => {
-      const reader: TopicReader = new TopicReader(call, start, {
+      const reader: TopicReader = new TopicReader(call, start, limit, {
         onResize: () => this.#sessions.resize(reader),
         onEnd: () => {
           this.#unpark(reader);

@@ -14,6 +14,7 @@ import { securitySuite } from './deploy/security.ts';
 import { celerySuite } from './examples/celery.ts';
 import { exampleSuite } from './examples/commands.ts';
 import { schemaRegistrySuite } from './examples/schema-registry.ts';
+import { handlerSuite } from './handlers/suite.ts';
 import { fetchSessionSuite } from './kafka/access/fetch-sessions.ts';
 import { accessSuite } from './kafka/access/suite.ts';
 import { besideKafkaSuite } from './kafka/beside-kafka/suite.ts';
@@ -82,6 +83,7 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     'cut-networks': of(cutNetworkSuite),
     'power-cuts': of(powerCutSuite),
     pipeline: of(pipelineSuite),
+    handlers: of(handlerSuite),
     kubernetes: of(kubernetesSuite),
     systemd: of(systemdSuite),
     security: of(securitySuite),
@@ -158,6 +160,7 @@ export const LONG: readonly string[] = [
   'fetch-sessions',
   'copied-store',
   'pipeline',
+  'handlers',
   'queue',
   'webhooks',
   'shop',

@@ -25,6 +25,8 @@ export interface GroupState {
   /** Only groups that have offsets. */
   readonly offsets: PersistentMap<string, GroupOffsets>;
   readonly pending: PendingOffsets;
+  /** About what the groups and their committed offsets take in the heap. */
+  readonly bytes: number;
 }
 
 export const emptyGroupState: GroupState = {
@@ -32,6 +34,7 @@ export const emptyGroupState: GroupState = {
   modern: new PersistentMap(),
   offsets: new PersistentMap(),
   pending: noPendingOffsets,
+  bytes: 0,
 };
 
 const noOffsets: GroupOffsets = new PersistentMap();
@@ -53,11 +56,17 @@ export function replayGroupRecord(state: GroupState, record: GroupRecord): Group
   }
   const { groupId } = record;
   if (record.type === 'classic-group') {
-    return { ...state, classic: setOrDelete(state.classic, groupId, record.group) };
+    const bytes =
+      state.bytes +
+      classicBytes(groupId, record.group) -
+      classicBytes(groupId, state.classic.get(groupId));
+    return { ...state, bytes, classic: setOrDelete(state.classic, groupId, record.group) };
   }
   if (record.type !== 'offset') {
-    const group = replayModern(state.modern.get(groupId), record);
-    return { ...state, modern: setOrDelete(state.modern, groupId, group ?? null) };
+    const before = state.modern.get(groupId);
+    const group = replayModern(before, record);
+    const bytes = state.bytes + modernBytes(group) - modernBytes(before);
+    return { ...state, bytes, modern: setOrDelete(state.modern, groupId, group ?? null) };
   }
   const { partition, committed, producer } = record;
   if (producer !== undefined && committed !== null) {
@@ -79,10 +88,27 @@ function withOffset(
   { groupId, partition, committed }: Omit<GroupRecord & { type: 'offset' }, 'type'>,
 ): GroupState {
   const offset = committed && partitionOffset(partition, committed);
-  const offsets = setOrDelete(offsetsOf(state, groupId), partitionName(partition), offset);
+  const [before, name] = [offsetsOf(state, groupId), partitionName(partition)];
+  const offsets = setOrDelete(before, name, offset);
+  const bytes = state.bytes + offsetBytes(offset) - offsetBytes(before.get(name));
   const left = offsets.size === 0 ? null : offsets;
-  return { ...state, offsets: setOrDelete(state.offsets, groupId, left) };
+  return { ...state, bytes, offsets: setOrDelete(state.offsets, groupId, left) };
 }
+
+const offsetBytes = (offset: PartitionOffset | null | undefined): number =>
+  offset ? 360 + offset.partition.topic.length + offset.metadata.length : 0;
+
+const groupBytes = (groupId: string, members: number): number =>
+  900 + 2 * groupId.length + 2_000 * members;
+
+const modernBytes = (group: ModernGroup | undefined): number =>
+  group ? groupBytes(group.groupId, group.members.size) : 0;
+
+const classicBytes = (groupId: string, group: StoredGroup | null | undefined): number =>
+  group?.members.reduce(
+    (sum, { subscription, assignment }) => sum + subscription.length + assignment.length,
+    groupBytes(groupId, group.members.length),
+  ) ?? 0;
 
 /** Names each field: a spread makes a larger object, and a coordinator may hold millions. */
 const partitionOffset = (

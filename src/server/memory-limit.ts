@@ -63,6 +63,8 @@ export function fitMemory(given: GivenSettings, limitBytes: number, logger: Logg
       const least = ON_WRITE_PATH.includes(buffer) ? 2 * largest : 0;
       lower(buffer, Math.max(least, Math.floor((share * buffer.default) / MIB) * MIB));
     }
+    const { fetchSessionPartitionsMax } = brokerSettings;
+    lower(fetchSessionPartitionsMax, Math.floor(share * fetchSessionPartitionsMax.default));
     lower(maxRequestBytes, Math.floor(sizeOf(brokerSettings.requestMemoryBytes) / 2));
     logger.info({ limitBytes, ...lowered }, 'default buffer sizes follow the memory limit');
   }

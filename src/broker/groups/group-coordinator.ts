@@ -57,6 +57,7 @@ export interface GroupCoordinatorDeps extends Pick<GroupLagDeps, 'endOffsets'> {
   readonly meters: GroupMeters;
   readonly logger: Logger;
   readonly access: GroupShardDeps['access'];
+  readonly stateBudget: GroupShardDeps['stateBudget'];
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
@@ -302,7 +303,9 @@ export class GroupCoordinator implements TopicListener {
    */
   async #shardToBegin(groupId: string, error: ProtocolError): Promise<GroupShard> {
     const shard = await this.shardOf(groupId);
-    if (!this.#deps.image().queues.has(groupId) || shard.knows(groupId)) return shard;
+    if (shard.knows(groupId)) return shard;
+    shard.checkRoomFor(groupId);
+    if (!this.#deps.image().queues.has(groupId)) return shard;
     const detail = `${groupId} is a queue or share group, not a consumer group; choose another name`;
     throw new ApiError(error, detail);
   }

@@ -6,6 +6,7 @@ import { decodeGroupRecord, encodeGroupRecord } from '../../group/group-record-c
 import type { GroupRecord } from '../../group/group-records.ts';
 import { emptyGroupState, type GroupState, replayGroupRecord } from '../../group/group-state.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
+import type { StateBudget } from '../../model/state-budget.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { AccessControl } from '../access/access-control.ts';
 import type { GroupMeters } from './group-meters.ts';
@@ -26,5 +27,6 @@ export interface GroupShardDeps {
   readonly meters: GroupMeters;
   readonly logger: Logger;
   readonly access: Pick<AccessControl, 'mode' | 'shows'>;
+  readonly stateBudget: StateBudget;
   image(): MetadataImage;
 }

@@ -18,9 +18,10 @@ import { type DescribedModernGroup, describe, stateOf } from '../../group/modern
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import { deleteGroup } from '../../group/modern-upkeep.ts';
 import { ShareMembers } from '../../group/share-members.ts';
-import { liveTopic } from '../../metadata/image.ts';
+import { GROUPS_TOPIC, liveTopic } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { TopicId } from '../../model/ids.ts';
+import { StateAccount } from '../limits/state-account.ts';
 import { ClassicMembers } from './classic-members.ts';
 import type { GroupConfig } from './group-config.ts';
 import { GroupOffsets } from './group-offsets.ts';
@@ -43,6 +44,7 @@ export class GroupShard {
   readonly #runtime: GroupRuntime;
   readonly #deps: GroupShardDeps;
   readonly #classic: ClassicMembers;
+  readonly #memory: StateAccount;
   /** The members of groups that use KIP-848. */
   readonly modern: ModernMembers;
   readonly offsets: GroupOffsets;
@@ -54,6 +56,9 @@ export class GroupShard {
     this.#classic = new ClassicMembers(config, runtime, deps);
     this.modern = new ModernMembers(config, runtime, deps);
     this.offsets = new GroupOffsets(config, runtime, this.#classic, deps);
+    this.#memory = new StateAccount(deps.stateBudget, 'groups', GROUPS_TOPIC);
+    this.#memory.charge(runtime.committed.bytes);
+    runtime.onCommitted((_, { bytes }) => this.#memory.charge(bytes));
   }
 
   get committed(): GroupState {
@@ -65,8 +70,16 @@ export class GroupShard {
     return this.#classic.knows(groupId);
   }
 
+  /** @throws ApiError if the node has no memory for another group */
+  checkRoomFor(groupId: string): void {
+    if (!this.#memory.isFull) return;
+    const detail = this.#memory.whyRefused(`the new group ${groupId}`, 'delete unused groups');
+    throw new ApiError(Errors.POLICY_VIOLATION, detail);
+  }
+
   /** Answers all waiting members, as this broker no longer coordinates them. */
   end(): void {
+    this.#memory.charge(0);
     this.offsets.end();
     this.#classic.end();
     this.modern.end();

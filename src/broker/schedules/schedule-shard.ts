@@ -5,6 +5,7 @@ import { ApiError, Errors } from '../../model/errors.ts';
 import { REUSED_ID, sequenceOf } from '../../model/fingerprints.ts';
 import { type Offset, partitionName, producerId, type TopicId } from '../../model/ids.ts';
 import { refuse } from '../../model/refusal.ts';
+import type { StateBudget } from '../../model/state-budget.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { MAX_SERIAL, repeats } from '../../rpc/api/schedule-service.ts';
 import type {
@@ -37,6 +38,7 @@ import {
 import { PURGED_MS, Window } from '../../schedule/window.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import { StateAccount } from '../limits/state-account.ts';
 import type { ProducerIds } from '../produce/producer-ids.ts';
 import { FAILURES_UNTIL_WARNING, Retrier } from '../retrier.ts';
 import type { ScheduleMeters } from './schedule-meters.ts';
@@ -56,6 +58,12 @@ const BLOCKED_MS = 200;
 /** A target that takes longer for a batch is held. */
 const HELD_MS = 1_000;
 const COMMIT_TIMEOUT_MS = 4_000;
+/**
+ * The index lies outside the heap. It counts as heap all the same, as it cannot be evicted, and
+ * would take all that the node has for its caches.
+ */
+const INDEX_ENTRY_BYTES = 21;
+const REPEATING_ENTRY_BYTES = 400;
 
 const STORED: ScheduleResponse = { error: undefined, refusals: [] };
 
@@ -65,6 +73,7 @@ export interface ShardDeps extends ShardLogDeps {
   readonly background: Background;
   readonly producerIds: ProducerIds;
   readonly meters: ScheduleMeters;
+  readonly stateBudget: StateBudget;
   readonly targets: Targets;
   readonly lister: ShardLister;
   /** The shards of a broker share these. So one scan and one refill run at a time. */
@@ -85,6 +94,7 @@ export class ScheduleShard {
   readonly #partition: Partition;
   readonly #deps: ShardDeps;
   readonly #log: ScheduleLog;
+  readonly #memory: StateAccount;
   readonly #ending = new AbortController();
   readonly #beganMs: number;
   readonly #unlisten: (() => void) | undefined;
@@ -105,6 +115,7 @@ export class ScheduleShard {
   constructor(partition: Partition, deps: ShardDeps) {
     this.#partition = partition;
     this.#deps = deps;
+    this.#memory = new StateAccount(deps.stateBudget, 'schedules', partition.topicPartition.topic);
     this.#beganMs = deps.clock.monotonicMs();
     this.#log = new ScheduleLog(partition, deps, this.#ending.signal);
     partition.subscribe({
@@ -146,6 +157,7 @@ export class ScheduleShard {
     this.#wake?.timer.cancel();
     this.#window = null;
     this.#scanned = null;
+    this.#charge();
   }
 
   purged(topicId: TopicId): void {
@@ -189,6 +201,7 @@ export class ScheduleShard {
       if (!Array.isArray(records)) return { response: records, endedIds };
       endedIds = this.#endedBy(records);
       if (records.length > 0) this.#log.append(records, this.#window, producer);
+      this.#charge();
       let dueMs = Number.POSITIVE_INFINITY;
       for (const { value } of records) if (value !== null) dueMs = Math.min(dueMs, dueOf(value));
       this.#wakeIn(dueMs - now.earliestMs);
@@ -215,7 +228,19 @@ export class ScheduleShard {
     return partitionName(this.#partition.topicPartition);
   }
 
+  #charge(): void {
+    const repeating = this.#window?.repeats.size ?? 0;
+    this.#memory.charge(INDEX_ENTRY_BYTES * this.waiting + REPEATING_ENTRY_BYTES * repeating);
+  }
+
   #capacityFor(topic: TargetTopic | undefined): Pick<Circumstances, 'freeCapacity' | 'full'> {
+    if (this.#memory.isFull) {
+      const why = this.#memory.whyRefused(
+        'more scheduled records',
+        'wait until some are due, cancel some',
+      );
+      return { freeCapacity: 0, full: refuse('SCHEDULES_FULL', why) };
+    }
     const { maxWeight } = this.#deps;
     const detail = `${this.#name} may hold ${maxWeight} bytes, and topic ${topic?.name} has used its share; wait until some of its records are due, cancel some, or raise schedule.partition.max.bytes`;
     const freeCapacity =
@@ -271,6 +296,7 @@ export class ScheduleShard {
     try {
       const nowMs = this.#deps.now().earliestMs;
       this.#runRound(window, nowMs);
+      this.#charge();
       for (const [target, { offset }] of window.outboxes) {
         if (this.#deps.targets.isSuspended(target)) continue;
         if (!this.#busy.has(target) && !this.#arrived.has(target))

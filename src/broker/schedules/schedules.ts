@@ -90,7 +90,7 @@ export type OnRepeats = (changes: { id: string; repeat: Repeat | null }[]) => vo
 
 export interface SchedulesDeps
   extends TargetsDeps,
-    Pick<ShardDeps, 'timers' | 'random' | 'logger' | 'background' | 'producerIds'> {
+    Pick<ShardDeps, 'timers' | 'random' | 'logger' | 'background' | 'producerIds' | 'stateBudget'> {
   readonly nodeId: NodeId;
   readonly config: BrokerConfig;
   readonly groupConfig: GroupConfig;

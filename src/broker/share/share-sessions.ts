@@ -8,9 +8,11 @@ import type { Caller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { NO_LEADER_EPOCH } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
+import type { StateBudget } from '../../model/state-budget.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { readerError } from '../../replication/partition-lookup.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
+import { StateAccount } from '../limits/state-account.ts';
 import type { Queues } from '../queues/queues.ts';
 import { checkRanges } from './record-locks.ts';
 import {
@@ -26,10 +28,10 @@ import {
 } from './share-messages.ts';
 import { ShareSession } from './share-session.ts';
 
-const MAX_SESSIONS = 10_000;
+const SESSION_BYTES = 2_000;
+const PARTITION_BYTES = 200;
 /** Each fetch looks up all partitions of its session. */
 const MAX_PARTITIONS = 10_000;
-const MAX_PARTITIONS_OF_ALL = 1_000_000;
 const MAX_EPOCH = 2 ** 31 - 1;
 /** Clients repeat a refused fetch at once, so the broker takes this long to refuse. */
 const REFUSAL_MS = 100;
@@ -37,6 +39,7 @@ const REFUSAL_MS = 100;
 export interface ShareSessionsDeps {
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly stateBudget: StateBudget;
   readonly replicas: Pick<ReplicaManager, 'image' | 'findById'>;
   readonly queues: Pick<Queues, 'addWorker'>;
 }
@@ -64,10 +67,12 @@ interface Entry {
 export class ShareSessions {
   readonly #deps: ShareSessionsDeps;
   readonly #entries = new Map<string, Entry>();
+  readonly #memory: StateAccount;
   #partitionCount = 0;
 
   constructor(deps: ShareSessionsDeps) {
     this.#deps = deps;
+    this.#memory = new StateAccount(deps.stateBudget, 'sessions', 'share consumers');
   }
 
   /** @throws ApiError if the whole request is refused */
@@ -77,7 +82,7 @@ export class ShareSessions {
     const beganMs = clock.monotonicMs();
     checkRequest(request);
     // This broker may hear of a new group later than its members do.
-    if (epoch === OPEN_EPOCH && (!replicas.image.queues.has(groupId) || this.#isFull))
+    if (epoch === OPEN_EPOCH && (!replicas.image.queues.has(groupId) || this.#memory.isFull))
       await delay(REFUSAL_MS, timers);
     const entry = epoch === OPEN_EPOCH ? this.#open(request, caller) : this.#continue(request);
     const { lockMs } = replicas.image.queues.get(groupId)!;
@@ -105,8 +110,15 @@ export class ShareSessions {
     return { lockMs, partitions: [...responses.values()] };
   }
 
-  get #isFull(): boolean {
-    return this.#entries.size >= MAX_SESSIONS;
+  #charge(): void {
+    this.#memory.charge(
+      SESSION_BYTES * this.#entries.size + PARTITION_BYTES * this.#partitionCount,
+    );
+  }
+
+  #noMemory(): ApiError {
+    const detail = this.#memory.whyRefused('this share session', 'close some share consumers');
+    return new ApiError(Errors.SHARE_SESSION_LIMIT_REACHED, detail);
   }
 
   /** A member that begins its session anew keeps its locks, as in Kafka. */
@@ -130,15 +142,13 @@ export class ShareSessions {
       const detail = `there is no share group ${JSON.stringify(groupId)}; join it first`;
       throw new ApiError(Errors.SHARE_SESSION_NOT_FOUND, detail);
     }
-    if (this.#isFull) {
-      const detail = `a broker has at most ${MAX_SESSIONS} share sessions`;
-      throw new ApiError(Errors.SHARE_SESSION_LIMIT_REACHED, detail);
-    }
+    if (this.#memory.isFull) throw this.#noMemory();
     const key = keyOf(request);
     const onClosed = (): void => {
       entry.unwatch();
       this.#partitionCount -= entry.partitions.size;
       this.#entries.delete(key);
+      this.#charge();
     };
     const entry: Entry = {
       session: queues.addWorker(
@@ -175,14 +185,17 @@ export class ShareSessions {
     added: readonly SharePartition[],
     forgotten: readonly SharePartition[],
   ): void {
-    this.#partitionCount -= partitions.size;
+    const sizeBefore = partitions.size;
     for (const { topicId, partition } of added)
       partitions.set(nameOf({ topicId, partition }), { topicId, partition });
     for (const each of forgotten) partitions.delete(nameOf(each));
-    this.#partitionCount += partitions.size;
-    if (partitions.size <= MAX_PARTITIONS && this.#partitionCount <= MAX_PARTITIONS_OF_ALL) return;
+    this.#partitionCount += partitions.size - sizeBefore;
+    this.#charge();
+    const lacksMemory = partitions.size > sizeBefore && this.#memory.isFull;
+    if (partitions.size <= MAX_PARTITIONS && !lacksMemory) return;
     session.close('the share session had too many partitions');
-    const detail = `a share session reads at most ${MAX_PARTITIONS} partitions, and all of a broker ${MAX_PARTITIONS_OF_ALL}`;
+    if (lacksMemory) throw this.#noMemory();
+    const detail = `a share session reads at most ${MAX_PARTITIONS} partitions`;
     throw new ApiError(Errors.SHARE_SESSION_LIMIT_REACHED, detail);
   }
 

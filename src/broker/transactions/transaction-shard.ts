@@ -40,6 +40,7 @@ import {
   type TransactionRecord,
   type Transactions,
 } from '../../transaction/transaction-state.ts';
+import type { StateAccount } from '../limits/state-account.ts';
 import { Retrier } from '../retrier.ts';
 import type { MarkerSender } from './marker-sender.ts';
 import type { TransactionMeters } from './transaction-meters.ts';
@@ -56,8 +57,7 @@ export const transactionShard: PartitionedShard<Transactions, TransactionRecord>
  * than that takes.
  */
 const ENDING_MAX_WAIT_MS = 1_000;
-/** The memory for the transactional ids of one shard: about 120,000 of 40 characters. */
-const MAX_ID_BYTES = 64 * 1024 * 1024;
+/** What a transactional id takes in the heap. */
 const bytesOf = (id: string): number => 480 + 2 * id.length;
 const SWEEP_MS = 60_000;
 const EXPIRED_AT_A_TIME = 500;
@@ -70,6 +70,7 @@ export interface TransactionShardDeps {
   readonly logger: Logger;
   readonly background: Background;
   readonly meters: TransactionMeters;
+  readonly memory: StateAccount;
   readonly markers: Pick<MarkerSender, 'send'>;
   /** The leader epoch of the shard's partition. */
   readonly coordinatorEpoch: number;
@@ -130,6 +131,7 @@ export class TransactionShard {
 
   end(): void {
     this.#deps.meters.shards.delete(this);
+    this.#deps.memory.charge(0);
     this.#ended.abort(new ApiError(Errors.NOT_COORDINATOR));
     for (const timer of this.#timeouts.values()) timer.cancel();
     for (const id of this.#waiting.keys()) this.#wake(id);
@@ -137,8 +139,7 @@ export class TransactionShard {
 
   async init(id: string, claim: ProducerEpoch | null, timeoutMs: number): Promise<ProducerEpoch> {
     const init: Decide = (known, moment) => {
-      if (known === undefined && this.#idBytes >= MAX_ID_BYTES)
-        throw tooManyIds(this.committed.size);
+      if (known === undefined && this.#deps.memory.isFull) throw noMemory(this.#deps.memory);
       return initTransactions(known, claim, timeoutMs, moment);
     };
     this.#newestInits.set(id, init);
@@ -243,6 +244,7 @@ export class TransactionShard {
   #follow(id: string, before: Transaction | undefined, now: StoredTransaction | undefined): void {
     if (before === undefined) this.#idBytes += bytesOf(id);
     if (now === undefined) this.#idBytes -= bytesOf(id);
+    this.#deps.memory.charge(this.#idBytes);
     if (now?.status === 'Ongoing' && before?.status === 'Ongoing' && isSameTransaction(before, now))
       return;
     this.#timeouts.get(id)?.cancel();
@@ -367,8 +369,11 @@ export const unknownId = (id: string): ApiError =>
     `there is no transactional id ${JSON.stringify(id)}`,
   );
 
-const tooManyIds = (count: number): ApiError =>
+const noMemory = (memory: StateAccount): ApiError =>
   new ApiError(
     Errors.POLICY_VIOLATION,
-    `the coordinator of this transactional id has no room beside its ${count} others; use ids again, or lower transactional.id.expiration.ms`,
+    memory.whyRefused(
+      'a new transactional id',
+      'use ids again, lower transactional.id.expiration.ms',
+    ),
   );

@@ -14,6 +14,7 @@ import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { TRANSACTIONS_LEVEL } from '../../model/features.ts';
 import type { NodeId, ProducerId, TopicPartition } from '../../model/ids.ts';
+import type { StateBudget } from '../../model/state-budget.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { PartitionLookup } from '../../replication/partition-lookup.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
@@ -42,6 +43,7 @@ import type { BrokerConfig } from '../broker-config.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 import type { CommitRequest } from '../groups/group-offsets.ts';
+import { StateAccount } from '../limits/state-account.ts';
 import { type PeerDeps, Peers, transactionPeerMethods } from '../peers/peer-services.ts';
 import type { ProducerIds } from '../produce/producer-ids.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
@@ -82,6 +84,7 @@ export interface TransactionDeps extends PeerDeps {
   readonly lookup: PartitionLookup;
   readonly groups: GroupCoordinator;
   readonly producerIds: ProducerIds;
+  readonly stateBudget: StateBudget;
   readonly commitHold: CommitHold;
   catchUp(signal: AbortSignal): Promise<void>;
 }
@@ -348,6 +351,7 @@ function makeHost(
           timers,
           markers,
           meters,
+          memory: new StateAccount(deps.stateBudget, 'transactions', TRANSACTIONS_TOPIC),
           coordinatorEpoch: partition(index)!.leaderEpoch,
           // Not from the image, which may be ahead of this leader epoch.
           uncleanEpoch: partition(index)!.follower.protectedFrom ?? undefined,

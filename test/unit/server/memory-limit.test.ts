@@ -28,6 +28,9 @@ test('the defaults fit every limit from 384 MiB on, and take the largest request
     expect(mibOf(QUEUED)).toBeGreaterThanOrEqual(32);
   }
   expect(within(512).mibOf('socket.request.max.bytes')).toBe(18);
+  expect(within(512).settings.get('max.incremental.fetch.session.cache.partitions').text).toBe(
+    '28571',
+  );
   for (const key of ['grpc.message.max.bytes', 'socket.request.max.bytes'])
     expect(within(512, { [key]: '50MiB' }).mibOf(QUEUED)).toBe(100);
   expect(within(200).warnings).toMatchObject([{ explicit: [] }]);

@@ -280,23 +280,26 @@ test('a partition that is unknown, foreign or forbidden has its own error', asyn
 });
 
 test('a broker limits its sessions and their partitions, and a closed session makes room', async () => {
-  const { beat, world, idOf } = await shareWorld();
+  const { beat, world, idOf } = await shareWorld(undefined, { 'state.heap.bytes': '3000000' });
   await beat('m', 0, ['t']);
   const topicId = idText(idOf('t'));
   const fetch = { maxWaitMs: 0, minBytes: 0, maxBytes: 0, maxRecords: 0, forgotten: [] };
   const step = (memberId, epoch, partitions = []) =>
     world.useCases.continueShareSession({ groupId: 'g', memberId, epoch, partitions, fetch });
-  await world.run(Promise.all(Array.from({ length: 10_000 }, (_, n) => step(`${n}`, 0))));
-  await expect(world.run(step('more', 0))).rejects.toThrow('at most 10000 share sessions');
   const many = Array.from({ length: 10_001 }, (_, partition) => ({
     topicId,
     partition,
     ranges: [],
   }));
-  await world.run(step('0', 1, many.slice(1)));
-  await expect(world.run(step('0', 2, many.slice(0, 1)))).rejects.toThrow(
+  await world.run(step('0', 0, many.slice(1)));
+  await expect(world.run(step('0', 1, many.slice(0, 1)))).rejects.toThrow(
     'at most 10000 partitions',
   );
+  await world.run(step('0', 0, many.slice(1)));
+  await world.run(Promise.allSettled(Array.from({ length: 500 }, (_, n) => step(`m${n}`, 0))));
+  await expect(world.run(step('more', 0))).rejects.toThrow('no memory for this share session');
+  await world.run(step('0', 1, many.slice(1)));
+  await expect(world.run(step('m0', 1, many.slice(1)))).rejects.toThrow('no memory');
   await world.run(step('more', 0));
 });
 

@@ -1,0 +1,34 @@
+import type { StateBudget, StateHolder, StatePool } from '../../model/state-budget.ts';
+
+/** A kind below this share of the budget is not why it is full, and is not refused. */
+const RESERVED_SHARE = 0.02;
+const MIN_RESERVED_BYTES = 256 * 1024;
+
+/** State in the node's budget that cannot be evicted. Its owner refuses new things when it is full. */
+export class StateAccount implements StateHolder {
+  readonly kind: string;
+  readonly name: string;
+  readonly #pool: StatePool;
+
+  constructor(budget: StateBudget, kind: string, name: string) {
+    this.kind = kind;
+    this.name = name;
+    this.#pool = budget.heap;
+  }
+
+  /** Sets its total. */
+  charge(bytes: number): void {
+    this.#pool.charge(this, bytes);
+  }
+
+  get isFull(): boolean {
+    const pool = this.#pool;
+    const reservedBytes = Math.max(MIN_RESERVED_BYTES, RESERVED_SHARE * pool.limitBytes);
+    return pool.heldBytes(this.kind) >= reservedBytes && !pool.admits(1);
+  }
+
+  /** The message of a refusal. It names no other holder, which the caller may have no right to see. */
+  whyRefused(what: string, remedy: string): string {
+    return `the node has no memory for ${what}, as its state takes all ${this.#pool.limitBytes} bytes of state.heap.bytes; ${remedy}, or give the node more memory`;
+  }
+}

@@ -1,0 +1,100 @@
+import { expect, test, vi } from 'vitest';
+import { StateAccount } from '../../../../src/broker/limits/state-account.ts';
+import { clientWorld } from '../../../support/client-world.ts';
+
+const LONG_NAME = 'x'.repeat(1_000);
+
+async function smallNode(nodes = 1) {
+  const world = await clientWorld({
+    nodes,
+    settings: {
+      'state.heap.bytes': '300000',
+      'offsets.topic.num.partitions': '1',
+      'transactional.id.expiration.ms': '30000',
+    },
+  });
+  const { client, run, pass } = world;
+  const admin = client.admin();
+  await run(admin.createTopic({ name: 't', partitionCount: 10 }));
+  const producer = client.producer({ deliveryTimeoutMs: 1_000 });
+  const kinds = {
+    groups: {
+      add: (n) =>
+        admin.resetGroupOffsets(`g${n}`, [{ topic: 't', to: 'earliest', metadata: LONG_NAME }]),
+      free: () => run(Promise.all(['g1', 'g2'].map((id) => admin.deleteGroup(id)))),
+    },
+    transactions: {
+      async add(n) {
+        await using own = client.producer({ transactionalId: `${n}${LONG_NAME}` });
+        await own.transaction((tx) => tx.send({ topic: 't', partition: 0, value: 'v' }));
+      },
+      free: () => pass(130_000),
+    },
+    schedules: {
+      add: (n) =>
+        Promise.all(
+          Array.from({ length: 30 }, (_, at) =>
+            producer.schedule({ topic: 't', id: `${n}.${at}`, value: 'v', everyMs: 3_600_000 }),
+          ),
+        ),
+      free: () =>
+        run(
+          Promise.all(
+            Array.from({ length: 120 }, (_, at) =>
+              producer.cancel({ topic: 't', id: `${at % 4}.${at >> 2}` }),
+            ),
+          ),
+        ),
+    },
+  };
+  /** Returns how many have fitted. */
+  async function fill(kind: string): Promise<number> {
+    for (let n = 0; n < 200; n++) {
+      const error = await run(
+        kinds[kind].add(n).then(
+          () => null,
+          (refusal) => refusal,
+        ),
+      );
+      if (error === null) continue;
+      expect(error.message).toMatch(/no memory for .* state\.heap\.bytes/);
+      return n;
+    }
+    throw new Error(`no ${kind} were refused`);
+  }
+  return { ...world, kinds, fill };
+}
+
+test.for([
+  ['groups', 19],
+  ['transactions', 90],
+  ['schedules', 22],
+])('%s that fill the memory go on, and only new ones are refused', async ([kind, least]) => {
+  const { kinds, fill, run, failure, cluster, pass } = await smallNode();
+  const { add, free } = kinds[kind];
+  expect(await fill(kind)).toBeGreaterThanOrEqual(least);
+  for (const each of Object.values(kinds)) await run(each.add(0));
+  await cluster.killNode(1);
+  await cluster.startNode(1);
+  await pass(1_000);
+  expect((await failure(add(999))).message).toContain('no memory');
+  await free();
+  await run(add(999));
+});
+
+test.for([
+  ['groups', '__consumer_offsets'],
+  ['transactions', '__transaction_state'],
+  ['schedules', '__scheduled'],
+])('the charge for %s moves with their coordinator', async ([kind, topic]) => {
+  using charges = vi.spyOn(StateAccount.prototype, 'charge');
+  const { kinds, run, cluster, pass } = await smallNode(2);
+  await run(kinds[kind].add(0));
+  for (const nodeId of [1, 2]) await cluster.move(topic, 0, nodeId);
+  await pass(1_000);
+  const totals = new Map(
+    charges.mock.contexts.map((each, at) => [each, charges.mock.calls[at][0]]),
+  );
+  expect([...totals.values()].filter((bytes) => bytes > 0)).toHaveLength(1);
+  expect(totals.size).toBeGreaterThan(1);
+});

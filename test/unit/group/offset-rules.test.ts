@@ -41,7 +41,11 @@ function world() {
           protocol: 'range',
           leaderId: 'm',
           changedMs,
-          members: subscriptions.map((each) => ({ memberId: 'm', subscription: each })),
+          members: subscriptions.map((each) => ({
+            memberId: 'm',
+            subscription: each,
+            assignment: Buffer.of(),
+          })),
         },
       },
     ]);

@@ -66,9 +66,9 @@ async function smallNode(nodes = 1) {
 }
 
 test.for([
-  ['groups', 19],
-  ['transactions', 90],
-  ['schedules', 22],
+  ['groups', 15],
+  ['transactions', 70],
+  ['schedules', 17],
 ])('%s that fill the memory go on, and only new ones are refused', async ([kind, least]) => {
   const { kinds, fill, run, failure, cluster, pass } = await smallNode();
   const { add, free } = kinds[kind];

@@ -300,6 +300,7 @@ test('a broker limits its sessions and their partitions, and a closed session ma
   await expect(world.run(step('more', 0))).rejects.toThrow('no memory for this share session');
   await world.run(step('0', 1, many.slice(1)));
   await expect(world.run(step('m0', 1, many.slice(1)))).rejects.toThrow('no memory');
+  await expect(world.run(step('0', 2, many.slice(0, 1)))).rejects.toThrow('no memory');
   await world.run(step('more', 0));
 });
 

@@ -20,8 +20,8 @@ export class Fifo<T> {
     const item = this.#items[this.#head];
     this.#items[this.#head] = undefined;
     this.#head++;
-    // Compacts the array once half of it is consumed.
-    if (this.#head * 2 > this.#items.length) {
+    // Compacts the array once half of it is consumed, and not for every item of a short queue.
+    if (this.#head >= 16 && this.#head * 2 > this.#items.length) {
       this.#items = this.#items.slice(this.#head);
       this.#head = 0;
     }

@@ -15,7 +15,6 @@ import { AppendPuller, type AtomicWrite, type BeforeAppend } from './append-pull
 import { type ConsumerSettings, consumerSettings, startPosition } from './consumer-options.ts';
 import { BatchPuller, type BatchSource, RecordPuller } from './consumer-pullers.ts';
 import { DecodeRetries } from './decode-retries.ts';
-import type { EventLoopYielder } from './event-loop-yielder.ts';
 import { Fetcher, type FetcherDeps } from './fetcher.ts';
 import type { LookupPosition } from './offset-lookup.ts';
 import { PartitionReader, ReaderTable, type ReadRange } from './partition-reader.ts';
@@ -30,7 +29,6 @@ const NAMED_MAX = 10;
 
 /** The dependencies that a consumer shares with its client. */
 export interface ConsumerDeps extends FetcherDeps {
-  readonly yielder: EventLoopYielder;
   readonly unknown: UnknownOptions;
   readonly requestTimeoutMs: number;
   readonly onClosed: () => void;
@@ -208,7 +206,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
         this.#signal?.throwIfAborted();
         return this.#fetcher?.buffer.take();
       },
-      putBack: this.#deps.isMerged ? undefined : (batch) => this.#fetcher!.buffer.putBack(batch),
+      putBack: (batch) => this.#fetcher!.putBack(batch),
       wait: async () => {
         const hasMore = await this.#wait();
         if (!hasMore && this.#isCutShort) cutShort();

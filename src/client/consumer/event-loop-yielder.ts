@@ -30,6 +30,11 @@ export class EventLoopYielder {
     this.#timers = env.timers;
   }
 
+  /** The last records have taken only microseconds each. */
+  get isFast(): boolean {
+    return this.#fastChecks >= CHECKS_UNTIL_FAST;
+  }
+
   /** What to wait for before the next record; undefined if the reader may go on. */
   pause(): Promise<void> | undefined {
     if (this.#callsToSkip === 0) return this.#checkClock();
@@ -43,7 +48,7 @@ export class EventLoopYielder {
     if (nowMs >= this.#sliceEndMs) return this.#turn;
     this.#fastChecks = nowMs - this.#checkedMs < FAST_MS ? this.#fastChecks + 1 : 0;
     this.#checkedMs = nowMs;
-    if (this.#fastChecks >= CHECKS_UNTIL_FAST) this.#callsToSkip = FAST_STRIDE - 1;
+    if (this.isFast) this.#callsToSkip = FAST_STRIDE - 1;
     return undefined;
   }
 

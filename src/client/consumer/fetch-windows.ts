@@ -8,6 +8,8 @@ import type { PrefetchBudget } from './prefetch-budget.ts';
 
 /** With smaller shares, the cost of each read would limit a topic with many partitions. */
 const MAX_SHARES = 256;
+/** A small share is refilled when so much of it is free, which keeps reads large. */
+const REFILL_FRACTION = 3 / 4;
 /** A large share is refilled in such steps, which keeps a long link busy. */
 const REFILL_BYTES = 256 * 1024;
 
@@ -53,7 +55,7 @@ export class FetchWindows {
   hasRoom(lane: Lane): boolean {
     const share = this.#shareOf(lane);
     const requested = Math.max(0, lane.reader.link?.windowBytes ?? 0);
-    return share - lane.bytes - requested >= Math.min(share / 2, REFILL_BYTES);
+    return share - lane.bytes - requested >= Math.min(REFILL_FRACTION * share, REFILL_BYTES);
   }
 
   /** A position was sent. Until its response, the partition may have a backlog. */

@@ -115,7 +115,7 @@ export class GroupDriver {
         this.checkSession();
         return buffer.take();
       },
-      putBack: (batch) => buffer.putBack(batch),
+      putBack: (batch) => this.fetcher.putBack(batch),
       wait: async () => {
         if (!this.isInterrupted) await buffer.whenArrived();
         return true;

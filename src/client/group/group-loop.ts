@@ -88,7 +88,7 @@ export class GroupLoop<T extends Item> implements Puller<T>, View, AsyncScope {
     const held = state.held.get(item.topic, item.partition);
     if (held === undefined) return undefined;
     const offsets = 'records' in item ? item.records.map(({ offset }) => offset) : [item.offset];
-    const work = { held, offsets };
+    const work = { held, offsets, id: 0, isAwaited: false };
     if (!state.beginWork(work)) return undefined;
     this.#inHand = work;
     return item;

@@ -7,6 +7,10 @@ export interface Work {
   readonly held: HeldPartition;
   /** The offset of one record, or the offsets of a batch. */
   readonly offsets: readonly number[];
+  /** Set by `start`. A map of the work itself would keep its records in memory (see `Slots`). */
+  id?: number;
+  /** Whether it counts in `awaitedCount`. */
+  isAwaited?: boolean;
 }
 
 export interface HeldRules {
@@ -30,9 +34,11 @@ export class HeldPartition extends PartitionReader {
   isLost = false;
   /** What the coordinator has; undefined if that is not known. */
   stored: StoredOffset | undefined;
+  /** The work that the member waits for before it gives up the partition. */
+  awaitedCount = 0;
   readonly #rules: HeldRules;
-  /** The work on each open record; null while the record is queued. */
-  readonly #open = new Map<number, Work | null>();
+  /** The id of the work on each open record; null while the record is queued. */
+  readonly #open = new Map<number, number | null>();
   readonly #again: Set<number>;
   /** Records that the application has marked with `begin`. */
   readonly #begun = new Set<number>();
@@ -48,6 +54,7 @@ export class HeldPartition extends PartitionReader {
   #movedBackFrom = 0;
   #unreadable: number | undefined;
   #round = 0;
+  #lastWorkId = 0;
   #leaderEpoch: number | undefined;
 
   /** @param start counts if the group has no offset for the partition */
@@ -146,14 +153,15 @@ export class HeldPartition extends PartitionReader {
   /** False if the records were taken back since they were handed out. */
   start(work: Work): boolean {
     if (!this.isWaiting(work.offsets[0]!)) return false;
-    for (const offset of work.offsets) this.#open.set(offset, work);
+    work.id = ++this.#lastWorkId;
+    for (const offset of work.offsets) this.#open.set(offset, work.id);
     return true;
   }
 
   /** The records are queued again, for another attempt. */
   suspend(work: Work): void {
     for (const offset of work.offsets)
-      if (this.#open.get(offset) === work) this.#open.set(offset, null);
+      if (this.#open.get(offset) === work.id) this.#open.set(offset, null);
   }
 
   /** A queued record is passed over without any work. */
@@ -165,7 +173,7 @@ export class HeldPartition extends PartitionReader {
   end(work: Work, isFinished: boolean): void {
     if (isFinished) {
       for (const offset of work.offsets)
-        if (this.#open.get(offset) === work) this.#open.delete(offset);
+        if (this.#open.get(offset) === work.id) this.#open.delete(offset);
     } else {
       this.suspend(work);
       this.recall();
@@ -179,8 +187,8 @@ export class HeldPartition extends PartitionReader {
   recall(): void {
     this.#round++;
     this.#dropRemoved();
-    for (const [offset, work] of this.#open) {
-      if (work !== null) continue;
+    for (const [offset, workId] of this.#open) {
+      if (workId !== null) continue;
       this.#open.delete(offset);
       this.#again.add(offset);
     }

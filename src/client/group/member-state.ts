@@ -45,8 +45,6 @@ export class MemberState {
   #failure: { readonly error: unknown } | undefined;
   /** After a failure the member neither joins nor takes partitions until the next loop. */
   #isBlocked = false;
-  /** The work that the member waits for before it gives up a partition. */
-  readonly #running = new Set<Work>();
   #waitsForBegun = true;
   #hasStoppedWaiting = false;
   readonly #paused = new Set<string>();
@@ -222,18 +220,19 @@ export class MemberState {
   /** False if the work must not begin: its records come again, here or at another member. */
   beginWork(work: Work): boolean {
     if (work.held.isPaused || !work.held.start(work)) return false;
-    this.#running.add(work);
+    work.isAwaited = true;
+    work.held.awaitedCount++;
     return true;
   }
 
   endWork(work: Work, isFinished: boolean): void {
-    this.#running.delete(work);
+    stopAwaiting(work);
     work.held.end(work, isFinished);
   }
 
   /** The work waits for a retry. The member may give up the partition meanwhile. */
   suspendWork(work: Work): void {
-    this.#running.delete(work);
+    stopAwaiting(work);
     work.held.suspend(work);
   }
 
@@ -242,14 +241,13 @@ export class MemberState {
    * commit.
    */
   abandon(work: Work): void {
-    this.#running.delete(work);
+    stopAwaiting(work);
     this.#waitsForBegun &&= !work.held.hasBegunRecords;
   }
 
   /** Tells whether the member was waiting for any work. */
   abandonAll(): boolean {
     const wasBusy = !this.held.all.every((held) => this.#isIdle(held));
-    this.#running.clear();
     this.#waitsForBegun = false;
     this.#hasStoppedWaiting = true;
     return wasBusy;
@@ -307,8 +305,7 @@ export class MemberState {
 
   #isIdle(held: HeldPartition): boolean {
     if (held.hasBegunRecords && this.#waitsForBegun) return false;
-    for (const work of this.#running) if (work.held === held) return false;
-    return true;
+    return held.awaitedCount === 0 || this.#hasStoppedWaiting;
   }
 
   /**
@@ -349,4 +346,9 @@ export class MemberState {
       committedLeaderEpoch: held.leaderEpoch,
     });
   }
+}
+
+function stopAwaiting(work: Work): void {
+  if (work.isAwaited) work.held.awaitedCount--;
+  work.isAwaited = false;
 }

@@ -11,6 +11,8 @@ export class HandlerCall implements Work, AsyncScope {
   readonly record: AnyRecord;
   readonly held: HeldPartition;
   readonly offsets: readonly number[];
+  id = 0;
+  isAwaited = false;
   /** Its place among the running calls. */
   slot = 0;
   isOver = false;

@@ -9,7 +9,7 @@ import { CommitWindow } from './commit-window.ts';
 /** The unfinished jobs of one key. Only the first may run. */
 interface KeyChain {
   readonly key: string;
-  last: Job;
+  last: Job | undefined;
   length: number;
 }
 
@@ -121,7 +121,7 @@ export class PartitionJobs {
       this.#chains.set(key, job.chain);
       return true;
     }
-    chain.last.nextOfKey = job;
+    chain.last!.nextOfKey = job;
     chain.last = job;
     chain.length++;
     return false;
@@ -137,7 +137,11 @@ export class PartitionJobs {
     job.older = job.newer = job.nextOfKey = undefined;
     job.state = 'over';
     this.#size--;
-    if (chain !== undefined && --chain.length === 0) this.#chains.delete(chain.key);
+    if (chain !== undefined && --chain.length === 0) {
+      this.#chains.delete(chain.key);
+      // The map's old tables keep the chain for long (see `Slots`), but need not keep the job.
+      chain.last = undefined;
+    }
     return nextOfKey;
   }
 

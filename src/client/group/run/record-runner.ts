@@ -12,6 +12,7 @@ import { HandlerCall } from './handler-call.ts';
 import { HandlerPool, type Outcome, placeOfRecord } from './handler-pool.ts';
 import { JobQueue, type JobQueueDeps } from './job-queue.ts';
 import { JobReader } from './job-reader.ts';
+import { ReadPacer } from './read-pacer.ts';
 import type { RunSettings } from './run-options.ts';
 import { StallWatch } from './stall-watch.ts';
 
@@ -37,6 +38,7 @@ export class RecordRunner implements View {
   readonly #driver: GroupDriver;
   readonly #queue: JobQueue;
   readonly #handlers: HandlerPool;
+  readonly #pacer: ReadPacer;
   #recalls = 0;
   #failure: Failure | undefined;
   #isEnded = false;
@@ -51,6 +53,7 @@ export class RecordRunner implements View {
     this.#settings = settings;
     this.#deps = deps;
     this.#driver = driver;
+    this.#pacer = new ReadPacer(settings.concurrency, env.timers, () => this.#wake());
     this.#queue = new JobQueue(settings, {
       maxBytes: fetching.prefetchBytes,
       storesGaps: () => driver.commits.storesGaps,
@@ -134,8 +137,9 @@ export class RecordRunner implements View {
     while (!this.#isOver) {
       let wait = this.#deps.yielder.pause();
       if (wait === undefined) {
-        const hasRead = reader.read();
+        const hasRead = this.#pacer.read(reader);
         if (this.#isOver || this.#startJob() || hasRead) continue;
+        this.#pacer.idle();
         wait = buffer.whenWoken();
       }
       await wait;
@@ -156,6 +160,7 @@ export class RecordRunner implements View {
   #ended(call: HandlerCall, outcome: Outcome): void {
     const { job, held } = call;
     const { timers, random } = this.#deps.env;
+    this.#pacer.handlerEnded();
     if (outcome === 'retry' && !job.isRecalled) {
       this.#driver.state.suspendWork(call);
       this.#queue.suspend(job);

@@ -14,6 +14,7 @@ import type {
 } from '../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { EpochStart } from './epoch-history.ts';
 import { decodeJobs } from './job-chunks.ts';
+import { WEIGHTS } from './weights.ts';
 
 /** Who may write the state of a partition, and how far its jobs have been handed out. */
 interface Head {
@@ -125,6 +126,15 @@ export function findBusyKeys(
     if (keyHashes.length > MAX_LISTED_KEYS) return { ...unknown, isKnown: !ordersKeys };
   }
   return { isKnown: true, isComplete, keyHashes };
+}
+
+export function weighStates(states: QueueStates): { heapBytes: number; offHeapBytes: number } {
+  let [heapBytes, offHeapBytes] = [0, 0];
+  for (const { chunks } of states.values()) {
+    heapBytes += WEIGHTS.storedPartition + chunks.size * WEIGHTS.storedChunk;
+    if (chunks.size > 0) for (const { length } of chunks.values()) offHeapBytes += length;
+  }
+  return { heapBytes, offHeapBytes };
 }
 
 /** Deletes the states of queues and topics that are gone, with at most `limit` records. */

@@ -22,7 +22,8 @@ export const retries: StateLoad = async (scene) => {
   return async () => {
     isDown = false;
     // The call fails while some partitions wait for memory, but reaches the others.
-    const retryAll = () => admin.retryJobs(QUEUE, { all: true, timeoutMs: 3_000 }).catch(() => {});
+    const retryAll = () =>
+      admin.retryJobs(QUEUE, { all: true }, { timeoutMs: 10_000 }).catch(() => {});
     return `${failed} jobs had failed; ${await jobs.allDone(retryAll)}`;
   };
 };

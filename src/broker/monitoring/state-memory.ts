@@ -39,7 +39,7 @@ export function* memoryProblems(
     const { kind, name, bytes } = pool.largest()!;
     const holder = name !== '' && mayName(name) ? `${kind} of ${name}` : kind;
     yield problem('memory-low', {
-      cause: `node ${nodeId} uses ${Math.round(100 * share)}% of its ${sizeText(pool.limitBytes)} of ${memory} memory for state, and the largest holder is ${holder} with ${sizeText(bytes)}`,
+      cause: `node ${nodeId} uses ${Math.round(100 * share)}% of its ${sizeText(pool.limitBytes)} of ${memory} memory for state, ${sizeText(pool.heldBytes(kind))} for ${kind}, and the largest holder is ${holder} with ${sizeText(bytes)}`,
       nextStep: 'reduce that state, give the node more memory, or add brokers',
       nodeIds: [nodeId],
     });

@@ -17,12 +17,14 @@ import type {
 } from '../../rpc/generated/varve/v1/admin.ts';
 import { largestBacklogs } from './key-backlogs.ts';
 import { Limiter, type Wanted } from './limiter.ts';
-import { type LeadEvents, PartitionLead } from './partition-lead.ts';
+import type { LeadEvents, PartitionLead } from './partition-lead.ts';
+import { PartitionLeads } from './partition-leads.ts';
 import { PartitionRing } from './partition-ring.ts';
 import type { QueueDeps } from './queue-deps.ts';
 import type { QueuePartition } from './queue-partition.ts';
 import { type Backlog, CHECKS_PER_LOCK, type Worker, type WorkerHost } from './worker.ts';
 
+const MEMORY_POLL_MS = 250;
 const JOBS_PER_TURN = 2_000;
 /** Due times follow the wall clock, which may jump. */
 const LONGEST_SLEEP_MS = 1_000;
@@ -40,8 +42,8 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   /** Whether the gauges show an empty queue, and nothing has happened since. */
   isMeasured = false;
   readonly #deps: QueueDeps;
-  readonly #leads = new Map<Partition, PartitionLead>();
-  /** The partitions that are loaded, by name. */
+  readonly #leads: PartitionLeads;
+  /** The partitions that are open, by name. */
   readonly #partitions = new Map<string, QueuePartition>();
   /** The highest priority first. Undefined if they must be made anew. */
   #rings: PartitionRing[] | undefined;
@@ -58,10 +60,16 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   #isEnded = false;
   #dueTimer: { readonly dueMs: number; readonly timer: Timer } | undefined;
   #checkTimer: Timer | undefined;
+  #memoryTimer: Timer | undefined;
 
   constructor(queue: QueueImage, deps: QueueDeps) {
     this.queue = queue;
     this.#deps = { ...deps, logger: deps.logger.child({ queue: queue.name }) };
+    this.#leads = new PartitionLeads(this, this.#deps);
+  }
+
+  get wantsJobs(): boolean {
+    return this.#workers.size > 0 && !controlsOf(this.queue).isPaused && !this.#isDraining;
   }
 
   /** @param led the partitions of the queue that this broker leads */
@@ -73,14 +81,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       this.#checkTimer.cancel();
       this.#checkLater();
     }
-    for (const [partition, lead] of this.#leads) {
-      if (!led.has(partition) || lead.isOutdated) lead.end();
-      if (lead.isEnded) this.#leads.delete(partition);
-    }
-    for (const partition of led) {
-      if (!this.#leads.has(partition))
-        this.#leads.set(partition, new PartitionLead(partition, this, this.#deps));
-    }
+    this.#leads.follow(led);
     const { image } = this.#deps.replicas;
     const counts = jobTopicsOf(queue).map(
       (name) => topicByName(image, name)?.partitions.length ?? 0,
@@ -105,6 +106,8 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     this.follow(this.queue, new Set());
     this.#dueTimer?.timer.cancel();
     this.#checkTimer?.cancel();
+    this.#memoryTimer?.cancel();
+    this.#leads.release();
     this.#deps.meters.remove();
   }
 
@@ -118,7 +121,12 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   }
 
   find(place: TopicPartition): QueuePartition | undefined {
-    return this.#partitions.get(partitionName(place));
+    return this.#partitions.get(partitionName(place)) ?? this.leadAt(place)?.open();
+  }
+
+  leadAt({ topic, partition }: TopicPartition): PartitionLead | undefined {
+    const replica = this.#deps.replicas.partition(topic, partition);
+    return replica && this.#leads.get(replica);
   }
 
   has({ topic, partition }: TopicPartition): boolean {
@@ -142,24 +150,21 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       if (source.log.config.hasDeadLetters) gate.recallAll();
   }
 
-  /** Describes the partitions one at a time, as each may need to read a batch. */
   async describe(): Promise<Description[]> {
-    const described: Description[] = [];
-    for (const lead of [...this.#leads.values()]) {
-      const description = await lead.describe();
-      if (description === undefined || lead.isEnded) continue;
-      const obstacle = description.obstacle || this.#obstacleOf(description);
-      described.push({ ...description, obstacle });
-    }
-    return described;
+    const described = await this.#leads.describe();
+    return described.map((each) => ({
+      ...each,
+      obstacle: each.obstacle || this.#obstacleOf(each),
+    }));
   }
 
   backlogs(): Promise<KeyBacklog[]> {
     return largestBacklogs([...this.#partitions.values()]);
   }
 
-  /** Brings the gauges up to date. */
+  /** Brings the gauges up to date, and frees memory that the queue does not need. */
   async measure(): Promise<void> {
+    this.#shrink();
     this.isMeasured = true;
     const described = await this.describe();
     if (described.length < this.#leads.size || !described.every(isEmpty)) this.isMeasured = false;
@@ -184,6 +189,23 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     this.wake();
   }
 
+  recount(): void {
+    if (!this.#isEnded) this.#limiter?.tellAgain();
+  }
+
+  hasUnread(lead: PartitionLead): void {
+    this.#leads.noteUnread(lead);
+  }
+
+  awaitMemory(): void {
+    if (this.#isEnded || !this.wantsJobs) return;
+    this.#memoryTimer ??= this.#deps.timers.after(MEMORY_POLL_MS, () => {
+      this.#memoryTimer = undefined;
+      if (!this.#deps.memory.mayOpen(0)) this.#leads.rest();
+      this.wake();
+    });
+  }
+
   released(): void {
     this.#limiter?.released();
   }
@@ -203,6 +225,20 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     });
   }
 
+  #shrink(): void {
+    const { memory, nowMs } = this.#deps;
+    for (const { reader } of this.#partitions.values()) {
+      if (memory.readsFreely) break;
+      reader.putBack();
+      this.wake();
+    }
+    if (memory.keepsIdleOpen) return;
+    // New rings start their turns anew, which would favour the first partitions of a backlog.
+    const isBusy =
+      this.wantsJobs && this.#partitions.values().some((of) => of.backlog(nowMs()) > 0);
+    if (!isBusy || !memory.mayOpen(0)) this.#leads.rest();
+  }
+
   #followLimits(isChanged: boolean): void {
     const { rateJobs, concurrency } = controlsOf(this.queue);
     if (this.#isEnded || rateJobs + concurrency === 0) {
@@ -215,6 +251,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       {
         queue: () => this.queue,
         partitions: () => [...this.#partitions.values()],
+        loadedCount: () => this.#leads.loadedCount,
         wanted: () => this.#wanted(),
         wake: () => this.wake(),
       },
@@ -227,7 +264,8 @@ export class Dispatcher implements LeadEvents, WorkerHost {
 
   #obstacleOf({ topic, partition, waiting }: Description): string {
     if (this.#limiter?.obstacle) return this.#limiter.obstacle;
-    const redrive = topic === redriveTopicOf(this.queue.name) && this.find({ topic, partition });
+    const isRedrive = topic === redriveTopicOf(this.queue.name);
+    const redrive = isRedrive && this.#partitions.get(partitionName({ topic, partition }));
     if (!redrive || waiting === 0) return '';
     // Kafka's clients fetch only the topics that they subscribe to.
     const workers = [...this.#workers];
@@ -251,6 +289,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   #dispatch(): void {
     if (this.#isEnded) return;
     const nowMs = this.#deps.nowMs();
+    if (this.wantsJobs && !this.#leads.openUnread()) this.awaitMemory();
     this.#releaseKeys();
     const count = this.#handOut(
       Math.min(JOBS_PER_TURN, this.#limiter?.freeCapacity ?? Infinity),

@@ -3,8 +3,9 @@ import type { KeyLimits } from '../../metadata/metadata-records.ts';
 import { controlsOf } from '../../metadata/queues.ts';
 import { keyHashOf } from '../../queue/busy-key.ts';
 import { type Job, KEYLESS } from '../../queue/job-chunks.ts';
-import { MAX_UNFINISHED, type PartitionJobs } from '../../queue/partition-jobs.ts';
+import type { PartitionJobs } from '../../queue/partition-jobs.ts';
 import type { Offer } from './job-records.ts';
+import type { PartitionMemory } from './partition-memory.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 
 /** A large burst may take longer to recover than a timer can wait. */
@@ -17,13 +18,20 @@ const hashOf = (job: Job, key: Uint8Array | undefined): number =>
 /** Applies a queue's `perKey` to one partition: it gives the throttle its limits and its time. */
 export class KeyGate {
   readonly #jobs: PartitionJobs;
+  readonly #memory: PartitionMemory;
   readonly #owner: PartitionOwner;
   readonly #deps: QueueDeps;
   #limits: KeyLimits | undefined;
   #check: { readonly ms: number; readonly timer: Timer } | undefined;
 
-  constructor(jobs: PartitionJobs, owner: PartitionOwner, deps: QueueDeps) {
+  constructor(
+    jobs: PartitionJobs,
+    memory: PartitionMemory,
+    owner: PartitionOwner,
+    deps: QueueDeps,
+  ) {
     this.#jobs = jobs;
+    this.#memory = memory;
     this.#owner = owner;
     this.#deps = deps;
     owner.signal.addEventListener('abort', () => this.#check?.timer.cancel());
@@ -39,6 +47,7 @@ export class KeyGate {
     if (perKey === this.#limits) return;
     this.#limits = perKey;
     this.#jobs.limitKeys(perKey, this.#nowMs);
+    this.#memory.charge();
   }
 
   /** Keeps a taken job if its key may not start one now. It comes back with a later read. */
@@ -57,8 +66,7 @@ export class KeyGate {
     }
     const keepsOrder = isMarker || (this.#owner.queue.ordersKeys && hash !== KEYLESS);
     // In a full partition the job keeps its key, so its successor takes its place.
-    if (job.keyHash !== undefined && !keepsOrder && jobs.size < MAX_UNFINISHED)
-      jobs.passCursor(job);
+    if (job.keyHash !== undefined && !keepsOrder && this.#memory.mayAddJob()) jobs.passCursor(job);
   }
 
   /** See `KeyThrottle.refund`. */
@@ -71,7 +79,9 @@ export class KeyGate {
     const { throttle } = this.#jobs;
     if (throttle === undefined) return;
     const nowMs = this.#nowMs;
+    const keyCount = throttle.size;
     for (const job of throttle.takeReady(nowMs)) this.#jobs.release(job);
+    if (throttle.size < keyCount) this.#memory.charge();
     const ms = throttle.nextCheckMs;
     if (ms >= (this.#check?.ms ?? Number.POSITIVE_INFINITY)) return;
     this.#check?.timer.cancel();

@@ -14,8 +14,10 @@ export interface Wanted {
 /** The queue on this broker, as its limiter sees it. */
 export interface Limited {
   queue(): QueueImage;
-  /** The partitions that are loaded. */
+  /** The partitions that are open. */
   partitions(): readonly { readonly running: number }[];
+  /** With those that rest. */
+  loadedCount(): number;
   wanted(): Wanted;
   wake(): void;
 }
@@ -132,7 +134,7 @@ export class Limiter {
       nodeId,
       incarnation: this.#incarnation,
       serial: ++this.#serial,
-      partitions: this.#limited.partitions().length,
+      partitions: this.#limited.loadedCount(),
       running: this.#running,
       slots: this.#slots,
       wanted,

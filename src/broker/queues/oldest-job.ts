@@ -4,16 +4,18 @@ import type { Partition } from '../../replication/partition.ts';
 import { JobRecords } from './job-records.ts';
 import type { QueueDeps } from './queue-deps.ts';
 
+type Start = Pick<PartitionJobs, 'startOffset'>;
+
 /** The age of the oldest unfinished job of a partition, and whether it holds retention up. */
 export class OldestJob {
   readonly #queue: string;
   readonly #partition: Partition;
-  readonly #jobs: PartitionJobs;
+  readonly #jobs: Start;
   readonly #records: JobRecords;
   readonly #deps: QueueDeps;
   #oldest: { readonly offset: number; readonly timestampMs: number } | undefined;
 
-  constructor(queue: string, partition: Partition, jobs: PartitionJobs, deps: QueueDeps) {
+  constructor(queue: string, partition: Partition, jobs: Start, deps: QueueDeps) {
     this.#queue = queue;
     this.#partition = partition;
     this.#jobs = jobs;

@@ -3,6 +3,8 @@ import type { Worker } from './worker.ts';
 
 /** The most partitions of a ring that buffer new records at a time. */
 const MAX_BUFFERING = 16;
+/** The same while the node is short of memory. One alone might wait for a slow bucket. */
+const FEW_BUFFERING = 2;
 /** One of them makes way for another this often at most, as it must read its records again. */
 const BETWEEN_SWAPS_MS = 20;
 
@@ -49,15 +51,16 @@ export class PartitionRing {
       readers.some((each) => each.reads(partition)),
     );
     let buffering = partitions.filter(({ isBuffering }) => isBuffering).length;
+    const most = partitions[0]?.memory.readsFreely ? MAX_BUFFERING : FEW_BUFFERING;
     let dueMs = Number.POSITIVE_INFINITY;
     const first = this.#nextReader;
     for (let step = 0; step < partitions.length; step++) {
       const at = (first + step) % partitions.length;
       const partition = partitions[at]!;
       const wasBuffering = partition.isBuffering;
-      const isFull = !wasBuffering && buffering >= MAX_BUFFERING;
+      const isFull = !wasBuffering && buffering >= most;
       if (isFull && this.#makeWay(partition, nowMs, monotonicMs)) buffering--;
-      if (wasBuffering || buffering < MAX_BUFFERING) partition.readAhead(nowMs);
+      if (wasBuffering || buffering < most) partition.readAhead(nowMs);
       if (!wasBuffering && partition.isBuffering) {
         buffering++;
         this.#nextReader = at + 1;

@@ -11,7 +11,9 @@ import {
 } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
+import type { StateBudget } from '../../model/state-budget.ts';
 import { Allowances, type QueueFacts } from '../../queue/allowances.ts';
+import { StateKind } from '../../queue/queue-memory.ts';
 import {
   findBusyKeys,
   loadState,
@@ -20,6 +22,7 @@ import {
   type StateRecord,
   saveState,
   stateShard,
+  weighStates,
 } from '../../queue/state-shard.ts';
 import { longestClaimMs } from '../../rpc/api/queue-service.ts';
 import type {
@@ -37,11 +40,13 @@ import type { GroupConfig } from '../groups/group-config.ts';
 const MAX_SHARDS = 16;
 /** A save of the most jobs that a partition can change at once must fit into a segment. */
 const SEGMENT_BYTES = 16 * 1024 * 1024;
+const BETWEEN_CHARGES_MS = 5_000;
 const SWEEP_MS = 60_000;
 const SWEEP_RECORDS = 10_000;
 
 export interface QueueCoordinatorDeps extends Omit<ShardHostDeps, 'topic'> {
   readonly groupConfig: GroupConfig;
+  readonly stateBudget: StateBudget;
   image(): MetadataImage;
 }
 
@@ -66,7 +71,7 @@ export class QueueCoordinator {
         topic,
         shard: stateShard,
         commitTimeoutMs,
-        open: (runtime, timers) => new QueueShard(runtime, timers, deps.clock, deps.image),
+        open: (runtime, timers) => new QueueShard(runtime, timers, deps),
       },
       { ...deps, topic: () => topicByName(deps.image(), QUEUE_STATE_TOPIC) },
     );
@@ -90,14 +95,19 @@ export class QueueCoordinator {
   }
 
   async load(request: LoadQueueStateRequest): Promise<LoadQueueStateResponse> {
-    const { runtime } = await this.#shardOf(request.leader);
-    return await runtime.write((states) => loadState(states, request));
+    const shard = await this.#shardOf(request.leader);
+    shard.charge();
+    return await shard.runtime.write((states) => loadState(states, request));
   }
 
   async save(request: SaveQueueStateRequest): Promise<void> {
     if (request.progress === undefined) throw new ApiError(Errors.INVALID_REQUEST);
-    const { runtime } = await this.#shardOf(request.leader);
-    await runtime.write((states) => ({ records: saveState(states, request), response: undefined }));
+    const shard = await this.#shardOf(request.leader);
+    shard.charge();
+    await shard.runtime.write((states) => ({
+      records: saveState(states, request),
+      response: undefined,
+    }));
   }
 
   async findBusyKeys(request: FindBusyKeysRequest): Promise<FindBusyKeysResponse> {
@@ -123,19 +133,33 @@ class QueueShard {
   readonly #clock: Clock;
   /** By queue id. */
   readonly #allowances = new Map<number, Allowances>();
+  readonly #budget: StateBudget;
+  readonly #holder = { kind: StateKind.stored, name: '' };
+  #chargeDueMs = 0;
   #sweep: Timer;
 
   constructor(
     runtime: QueueShard['runtime'],
     timers: Timers,
-    clock: Clock,
-    image: () => MetadataImage,
+    { clock, image, stateBudget }: QueueCoordinatorDeps,
   ) {
+    this.#budget = stateBudget;
     this.#clock = clock;
     this.runtime = runtime;
     this.#timers = timers;
     this.#image = image;
     this.#sweep = timers.after(SWEEP_MS, () => this.#removeGone());
+    this.charge();
+  }
+
+  /** It goes through all states, and so lags by some seconds. */
+  charge(): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs < this.#chargeDueMs) return;
+    this.#chargeDueMs = nowMs + BETWEEN_CHARGES_MS;
+    const { heapBytes, offHeapBytes } = weighStates(this.runtime.latest);
+    this.#budget.heap.charge(this.#holder, heapBytes);
+    this.#budget.offHeap.charge(this.#holder, offHeapBytes);
   }
 
   allow(request: AllowJobsRequest): AllowJobsResponse {
@@ -152,6 +176,9 @@ class QueueShard {
 
   end(): void {
     this.#sweep.cancel();
+    this.#chargeDueMs = Number.POSITIVE_INFINITY;
+    this.#budget.heap.release(this.#holder);
+    this.#budget.offHeap.release(this.#holder);
   }
 
   #removeGone(): void {
@@ -169,6 +196,7 @@ class QueueShard {
       // The next sweep tries again.
       if (!(error instanceof ApiError)) throw error;
     }
+    this.charge();
   }
 }
 

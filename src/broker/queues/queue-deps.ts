@@ -1,11 +1,13 @@
 import type { Clock, Random, Timers } from '../../env/ports.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 import type { NodeId } from '../../model/ids.ts';
+import type { QueueMemory } from '../../queue/queue-memory.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type { QueueStateService } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Erasures } from '../erasures/erasures.ts';
+import type { LoadLine } from './load-line.ts';
 import type { QueueMeters } from './queue-meters.ts';
 
 /** Where the events end that a queue knows from another store. Undefined if there are none. */
@@ -21,6 +23,8 @@ export interface PartitionOwner {
   wake(): void;
   /** A worker has given a job back without beginning it. */
   released(): void;
+  /** The partition lacks memory, which other holders free without telling the queue. */
+  awaitMemory(): void;
   /** Tracks work of the partition. If it fails, the partition is loaded again. */
   run(work: Promise<void>): void;
 }
@@ -34,7 +38,9 @@ export interface QueueDeps {
   readonly logger: Logger;
   readonly background: Background;
   readonly meters: QueueMeters;
-  readonly replicas: Pick<ReplicaManager, 'image'>;
+  readonly replicas: Pick<ReplicaManager, 'image' | 'partition'>;
+  readonly memory: QueueMemory;
+  readonly loads: LoadLine;
   readonly erasures: Pick<Erasures, 'ofCopies' | 'ofEvents'>;
   /** The wall clock for due times. It leaves out jumps that are soon taken back. */
   nowMs(): number;

@@ -18,6 +18,7 @@ import { ErasureGate } from './erasure-gate.ts';
 import { JobReader } from './job-reader.ts';
 import { JobRecords, type Offer } from './job-records.ts';
 import { OldestJob } from './oldest-job.ts';
+import { PartitionMemory } from './partition-memory.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 import { ReservedJobs } from './reserved-jobs.ts';
@@ -38,6 +39,7 @@ export class QueuePartition {
   readonly gate: ErasureGate;
   readonly jobs: PartitionJobs;
   readonly records: JobRecords;
+  readonly memory: PartitionMemory;
   readonly reader: JobReader;
   readonly #partition: Partition;
   readonly #saved: SavedJobs;
@@ -65,21 +67,22 @@ export class QueuePartition {
   constructor(partition: Partition, saved: SavedJobs, owner: PartitionOwner, deps: QueueDeps) {
     this.#partition = partition;
     this.#saved = saved;
-    this.jobs = saved.jobs;
+    this.jobs = saved.open();
+    this.memory = new PartitionMemory(this.jobs, owner, deps.memory);
     this.records = new JobRecords(owner.queue.name, partition);
     this.#owner = owner;
     this.#deps = deps;
     this.#mayWarn = onceEvery(BETWEEN_WARNINGS_MS, deps.clock);
     this.#retrier = new QueueRetrier('its state cannot be saved', deps, owner.signal);
-    this.#oldest = new OldestJob(owner.queue.name, partition, saved.jobs, deps);
+    this.#oldest = new OldestJob(owner.queue.name, partition, this.jobs, deps);
     const events = {
       changed: () => this.#changed(),
       deleted: this.#deleted.bind(this),
       erased: this.#erase.bind(this),
       dropped: this.drop.bind(this),
     };
-    this.gate = new ErasureGate(partition, saved.jobs, owner, deps);
-    this.reader = new JobReader(partition, saved, this.gate, owner, events, deps);
+    this.gate = new ErasureGate(partition, this.jobs, owner, deps);
+    this.reader = new JobReader(partition, saved, this, owner, events, deps);
     const { jobs, records, gate } = this;
     const source = { ...events, jobs, records, gate };
     this.#dying = new DyingJobs(partition, source, owner, deps);
@@ -107,6 +110,12 @@ export class QueuePartition {
 
   get isSaved(): boolean {
     return this.#unsaved.length === 0 && this.#lockTimer === undefined;
+  }
+
+  /** Whether a new one, made from the stored offset, could take its place. */
+  get isIdle(): boolean {
+    const { heapBytes, hasChanges } = this.jobs;
+    return heapBytes === 0 && !hasChanges && this.isSaved && !this.reader.isReading;
   }
 
   get lockMs(): number {
@@ -171,7 +180,7 @@ export class QueuePartition {
 
   /** @throws ApiError while it does not know all blocked records */
   demandBlocked(): void {
-    if (this.reader.mayScan)
+    if (this.jobs.scanOffset !== undefined)
       throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER, 'the leader still loads the jobs');
   }
 
@@ -405,12 +414,14 @@ export class QueuePartition {
       const count = this.#unsaved.length;
       this.#lockTimer?.cancel();
       this.#lockTimer = undefined;
+      this.memory.charge();
       try {
         const { dying } = await this.#saved.save(this.#stored);
         if (this.#isEnded) return;
         this.#retrier.succeeded();
         for (const onSaved of this.#unsaved.splice(0, count)) onSaved?.();
         this.#dying.add(dying);
+        this.reader.charge();
       } catch (error) {
         if (error instanceof ApiError && error.error === Errors.FENCED_LEADER_EPOCH) throw error;
         await this.#retrier.failed(error);

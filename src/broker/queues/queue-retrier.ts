@@ -1,3 +1,4 @@
+import { delay } from '../../env/abortable.ts';
 import { ApiError } from '../../model/errors.ts';
 import { FAILURES_UNTIL_WARNING, Retrier } from '../retrier.ts';
 import type { QueueDeps } from './queue-deps.ts';
@@ -10,11 +11,11 @@ export class QueueRetrier {
   obstacle = '';
   readonly #what: string;
   readonly #deps: RetrierDeps;
-  readonly #signal: AbortSignal;
+  readonly #signal: AbortSignal | undefined;
   readonly #retrier: Retrier;
 
   /** @param what begins the text of the obstacle */
-  constructor(what: string, deps: RetrierDeps, signal: AbortSignal) {
+  constructor(what: string, deps: RetrierDeps, signal?: AbortSignal) {
     this.#what = what;
     this.#deps = deps;
     this.#signal = signal;
@@ -29,9 +30,14 @@ export class QueueRetrier {
   /** Waits before the next attempt, or until the signal aborts. Throws an unexpected error on. */
   async failed(error: unknown): Promise<void> {
     if (!(error instanceof ApiError)) throw error;
+    await delay(this.note(error), this.#deps.timers, this.#signal).catch(() => {});
+  }
+
+  /** Returns the pause, for a caller that waits by itself. */
+  note(error: ApiError): number {
     this.obstacle = `${this.#what}: ${error.message}`;
     if (this.#retrier.failures === FAILURES_UNTIL_WARNING)
       this.#deps.logger.warn({ obstacle: this.obstacle }, 'a partition of a queue is held up');
-    await this.#retrier.pause(this.#signal).catch(() => {});
+    return this.#retrier.next();
   }
 }

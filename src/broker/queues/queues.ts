@@ -19,6 +19,8 @@ import {
 import { type Caller, MAX_CLIENT_ID, nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { type NodeId, partitionName } from '../../model/ids.ts';
+import type { StateBudget } from '../../model/state-budget.ts';
+import { QueueMemory } from '../../queue/queue-memory.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type {
@@ -41,6 +43,7 @@ import type { Produce } from '../produce/produce.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { findLedStarts } from './led-starts.ts';
+import { LoadLine } from './load-line.ts';
 import { QueueCoordinator } from './queue-coordinator.ts';
 import type { QueueDeps } from './queue-deps.ts';
 import { declareQueueMeters, type QueueMeters } from './queue-meters.ts';
@@ -56,6 +59,7 @@ export interface QueuesDeps
   extends Pick<QueueDeps, 'clock' | 'timers' | 'random' | 'logger' | 'background' | 'erasures'> {
   readonly nodeId: NodeId;
   readonly metrics: Metrics;
+  readonly stateBudget: StateBudget;
   readonly groupConfig: GroupConfig;
   readonly controller: Pick<ControllerApi, 'createTopics'>;
   readonly replicas: Pick<ReplicaManager, 'image' | 'partition' | 'find'>;
@@ -73,13 +77,14 @@ export class Queues implements TopicListener {
   /** What this broker does for the partitions of queues, its own and those of others. */
   readonly service: QueueStateService;
   readonly #deps: QueuesDeps;
-  readonly #queueDeps: Omit<QueueDeps, 'meters'>;
+  readonly #queueDeps: Omit<QueueDeps, 'meters' | 'memory'>;
   readonly #metersOf: (queue: string) => QueueMeters;
   readonly #peers: Peers<QueueStateService>;
   readonly #dispatchers = new Map<string, Dispatcher>();
   /** By topic, the queues whose unfinished jobs retention must keep. */
   #holders = new Map<string, Dispatcher[]>();
   readonly #steady: SteadyClock;
+  readonly #queueCount = (): number => this.#dispatchers.size;
   #workerCount = 0;
   #isMeasuring = false;
   readonly #stopping = new AbortController();
@@ -114,6 +119,7 @@ export class Queues implements TopicListener {
     this.#metersOf = declareQueueMeters(metrics);
     this.#queueDeps = {
       ...deps,
+      loads: new LoadLine(deps.background),
       coordinatorOf: async (queueId) => this.#peers.at(await this.coordinator.find(queueId)),
       nowMs: () => this.nowMs(),
       holdsRetention: (queue, topic) =>
@@ -137,7 +143,11 @@ export class Queues implements TopicListener {
       const { name } = queue;
       const dispatcher =
         this.#dispatchers.get(name) ??
-        new Dispatcher(queue, { ...this.#queueDeps, meters: this.#metersOf(name) });
+        new Dispatcher(queue, {
+          ...this.#queueDeps,
+          meters: this.#metersOf(name),
+          memory: new QueueMemory(name, this.#deps.stateBudget, this.#queueCount),
+        });
       this.#dispatchers.set(name, dispatcher);
       const ended = newlyEnded(dispatcher.queue, queue);
       if (ended.length > 0)
@@ -217,10 +227,11 @@ export class Queues implements TopicListener {
     const partition = dispatcher.find(place);
     if (partition !== undefined) return partition;
     const name = partitionName(place);
+    const obstacle = dispatcher.leadAt(place)?.obstacle;
     throw dispatcher.has(place)
       ? new ApiError(
           Errors.NOT_LEADER_OR_FOLLOWER,
-          `this broker has not loaded the jobs of ${name}`,
+          `this broker has not loaded the jobs of ${name}${obstacle ? `: ${obstacle}` : ''}`,
         )
       : new ApiError(
           Errors.UNKNOWN_TOPIC_OR_PARTITION,

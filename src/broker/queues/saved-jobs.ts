@@ -4,43 +4,46 @@ import type { QueueStart } from '../../metadata/metadata-records.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import { historyOf, sharedEnd } from '../../queue/epoch-history.ts';
+import type { Chunk } from '../../queue/job-chunks.ts';
 import { type JobChanges, PartitionJobs, type Stored } from '../../queue/partition-jobs.ts';
+import { weighChunks } from '../../queue/weights.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { QueueLeader } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { QueueDeps } from './queue-deps.ts';
 
 /** The jobs of a partition, as their only writer holds them. Its methods reject with `ApiError`. */
 export class SavedJobs {
-  readonly jobs: PartitionJobs;
-  /** The oldest offset that the stored state counts as unfinished. */
+  /** The oldest offset that the stored state counts as unfinished. See `open`. */
   startOffset: number;
+  /** The gaps that compaction has left before this offset are counted, or were never jobs. */
+  countedTo: number;
   /** Where the queue began, or was last reset to. */
   readonly firstOffset: number;
   readonly #leader: QueueLeader;
   readonly #stateEpoch: number;
   readonly #log: Log;
   readonly #deps: QueueDeps;
+  /** As they were loaded, until they are decoded. */
+  #chunks: readonly Chunk[];
+  #jobs: PartitionJobs | undefined;
   #serial = 0;
 
   private constructor(
-    jobs: PartitionJobs,
+    loaded: { readonly nextOffset: number; readonly chunks: readonly Chunk[] },
     firstOffset: number,
     writer: { readonly leader: QueueLeader; readonly stateEpoch: number },
     log: Log,
     deps: QueueDeps,
   ) {
-    this.jobs = jobs;
+    this.#chunks = loaded.chunks;
     this.firstOffset = firstOffset;
-    this.startOffset = jobs.startOffset;
+    this.startOffset = loaded.nextOffset;
+    const isNew = writer.stateEpoch === 1;
+    this.countedTo = isNew ? log.compactedTo : 0;
     this.#leader = writer.leader;
     this.#stateEpoch = writer.stateEpoch;
     this.#log = log;
     this.#deps = deps;
-  }
-
-  /** Whether no leader has loaded this state before. */
-  get isNew(): boolean {
-    return this.#stateEpoch === 1;
   }
 
   /** Fences every earlier writer. */
@@ -61,25 +64,43 @@ export class SavedJobs {
     });
     const { nextOffset, epochs, chunks } = progress!;
     const end = sharedEnd(epochs, log.leaderEpochs.entries, log.logEndOffset);
+    // What retention has deleted before the queue began was never a job.
+    const from = nextOffset === 0 ? log.logStartOffset : Math.min(nextOffset, end);
+    return new SavedJobs({ nextOffset: from, chunks }, first, { leader, stateEpoch }, log, deps);
+  }
+
+  /** The memory that `open` will take; 0 if nothing is stored but an offset. */
+  weigh(hasThrottle: boolean): number {
     try {
-      const jobs = new PartitionJobs(nextOffset, chunks, end);
-      // What retention has deleted before the queue began was never a job.
-      if (nextOffset === 0) jobs.skipTo(log.logStartOffset);
-      for (const drop of jobs.drops.values()) {
-        const isThere = drop.offset < log.logEndOffset;
-        if (!isThere || log.leaderEpochs.epochAt(drop.offset as Offset) !== drop.leaderEpoch)
-          jobs.removeDrop(drop);
-      }
-      return new SavedJobs(jobs, first, { leader, stateEpoch }, log, deps);
+      return weighChunks(this.#chunks, hasThrottle);
     } catch (cause) {
       if (!(cause instanceof CorruptError)) throw cause;
       throw new ApiError(Errors.CORRUPT_MESSAGE, cause.message, { cause });
     }
   }
 
+  /** Decodes the jobs. If there are any, `startOffset` is right only after that. */
+  open(): PartitionJobs {
+    const log = this.#log;
+    const jobs = new PartitionJobs(this.startOffset, this.#chunks);
+    for (const drop of jobs.drops.values()) {
+      const isThere = drop.offset < log.logEndOffset;
+      if (!isThere || log.leaderEpochs.epochAt(drop.offset as Offset) !== drop.leaderEpoch)
+        jobs.removeDrop(drop);
+    }
+    [this.#jobs, this.#chunks, this.startOffset] = [jobs, [], jobs.startOffset];
+    return jobs;
+  }
+
+  /** There are no jobs, and all is saved. */
+  rest(): void {
+    this.#jobs = undefined;
+  }
+
   /** Stores all changes so far, and returns them. Only one call may be under way. */
   async save(stored: Stored): Promise<JobChanges> {
-    const changes = this.jobs.takeChanges(stored);
+    const jobs = this.#jobs!;
+    const changes = jobs.takeChanges(stored);
     const { nextOffset, chunks } = changes;
     const epochs = historyOf(this.#log.leaderEpochs.entries, nextOffset);
     const request = {
@@ -91,10 +112,10 @@ export class SavedJobs {
     try {
       await (await this.#deps.coordinatorOf(this.#leader.queueId)).saveQueueState(request);
     } catch (error) {
-      this.jobs.restore(changes);
+      jobs.restore(changes);
       throw error;
     }
-    this.jobs.confirm(changes);
+    jobs.confirm(changes);
     this.startOffset = changes.startOffset;
     return changes;
   }

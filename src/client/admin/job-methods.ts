@@ -65,6 +65,13 @@ export function jobMethods(calls: AdminCalls, admin: Admin, queues: QueueAdmin):
       throw argumentError(
         `queue ${name} does not read ${partitionName(foreign)}, so it has no job ${idOf(foreign)}`,
       );
+    if (ids === undefined) {
+      // A partition that waits for memory gets it only when the jobs of the others have run.
+      const { description } = await queues.scan(name, options);
+      const unloaded = description.partitions.filter(({ startOffset }) => startOffset < 0);
+      const last = new Set(unloaded.map(partitionName));
+      partitions.sort((a, b) => +last.has(partitionName(a)) - +last.has(partitionName(b)));
+    }
     const steered = { count: 0, skipped: [] as SteeredJobs['skipped'][number][] };
     for (const each of partitions) {
       const offsets = (chosen.get(partitionName(each)) ?? []).map(({ offset }) => offset);

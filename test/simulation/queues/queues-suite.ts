@@ -3,6 +3,7 @@ import { type ClusterPlan, drawPlan, stretched } from '../cluster/cluster-plan.t
 import { clusterSuite } from '../cluster/cluster-suite.ts';
 import { ALL_FAULTS, ClusterTotals } from '../cluster/cluster-totals.ts';
 import { type ClusterResult, runPlan } from '../cluster/run-cluster-seed.ts';
+import { withTinyBudgets } from '../cluster/tiny-budgets.ts';
 import type { SeedSuite } from '../seed-suite.ts';
 import { QueueLoad } from './queue-load.ts';
 import { MISHAPS } from './workers.ts';
@@ -52,7 +53,7 @@ export const queuesSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   name: 'queues',
   worker: new URL('./seed-worker.ts', import.meta.url),
   makeTotals: () => new ClusterTotals(NEEDED),
-  drawPlan: (seed) => stretched(drawPlan(seed), RANGE),
+  drawPlan: (seed) => withTinyBudgets(stretched(drawPlan(seed), RANGE)),
   async runPlan(plan, print) {
     const level = plan.seed % 8 === 5 ? 5 : NEWEST_LEVEL;
     const limitsKeys = level >= 7 && plan.seed % 3 === 0;

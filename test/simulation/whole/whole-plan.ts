@@ -6,6 +6,7 @@ import {
   stretched,
 } from '../cluster/cluster-plan.ts';
 import { SICK_KINDS, withSickNodes } from '../cluster/sick-nodes.ts';
+import { withTinyBudgets } from '../cluster/tiny-budgets.ts';
 import { DELETED_PARTITIONS_MAX } from './team-events.ts';
 import { DELETE_DELAY_MS } from './tiering.ts';
 import { DELETED_MS, RESERVE_BYTES } from './world-events.ts';
@@ -45,5 +46,5 @@ export function drawWholePlan(seed: number): ClusterPlan {
     shape: { ...shape, settings: { ...shape.settings, ...SETTINGS } },
     faults: faults.filter(({ kind }) => KINDS.includes(kind)).filter((_, at) => at % 5 === 2),
   };
-  return withSickNodes(plan, SICK_KINDS.filter(isDrawn));
+  return withSickNodes(withTinyBudgets(plan), SICK_KINDS.filter(isDrawn));
 }

@@ -7,7 +7,7 @@ import { PartitionJobs } from '../../../src/queue/partition-jobs.ts';
  */
 function partition(log: number[]) {
   const stored = { nextOffset: 0, chunks: new Map(), finished: new Set<number>() };
-  let [jobs, taken, finished] = [new PartitionJobs(0, [], 0), [], []];
+  let [jobs, taken, finished] = [new PartitionJobs(0, []), [], []];
   let saving: { changes; finished: number[] } | undefined;
   const offer = (job): void => {
     const unfinished = log.findIndex(
@@ -64,7 +64,7 @@ function partition(log: number[]) {
     },
     failOver(pick: number) {
       if (saving !== undefined && pick % 2) store();
-      jobs = new PartitionJobs(stored.nextOffset, [...stored.chunks.values()], log.length);
+      jobs = new PartitionJobs(stored.nextOffset, [...stored.chunks.values()]);
       [taken, finished, saving] = [[], [], undefined];
     },
   };
@@ -105,7 +105,7 @@ test('the records of a key are offered in order and none is lost, whatever fails
 });
 
 test('100,000 records behind one key cost the stored state nothing', () => {
-  const jobs = new PartitionJobs(0, [], 0);
+  const jobs = new PartitionJobs(0, []);
   const first = jobs.begin(0, 7);
   for (let offset = 1; offset <= 100_000; offset++) jobs.block(offset, 7);
   const { chunks } = jobs.takeChanges('details and errors');
@@ -114,7 +114,7 @@ test('100,000 records behind one key cost the stored state nothing', () => {
 });
 
 test('the start offset follows a job that begins in an earlier chunk than the others', () => {
-  const jobs = new PartitionJobs(0, [], 0);
+  const jobs = new PartitionJobs(0, []);
   const first = jobs.begin(0, 7);
   jobs.block(300, 7);
   jobs.begin(900, 8);

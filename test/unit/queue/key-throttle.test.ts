@@ -68,7 +68,7 @@ function partition(log: number[], limits, isOrdered: boolean) {
       jobs.confirm(changes);
     },
     failOver() {
-      jobs = new PartitionJobs(stored.nextOffset, [...stored.chunks.values()], log.length);
+      jobs = new PartitionJobs(stored.nextOffset, [...stored.chunks.values()]);
       [running, starts] = [jobs.locked.map((job) => Object.assign(job, { isRunning: true })), []];
       jobs.limitKeys(limits, nowMs);
     },

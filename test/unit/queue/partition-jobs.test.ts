@@ -44,7 +44,7 @@ test('a load gives what the last save knew, whichever saves were lost or late be
   const property = fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
     const stored = shard();
     stored.load(0);
-    const jobs = new PartitionJobs(0, [], 0);
+    const jobs = new PartitionJobs(0, []);
     const [unfinished, taken, late] = [new Set(), [], []];
     let serial = 0;
     for (const [what, number] of [...steps, ['save']]) {
@@ -65,7 +65,7 @@ test('a load gives what the last save knew, whichever saves were lost or late be
     const { nextOffset, chunks } = stored.load(1).progress;
     const loaded = chunks.flatMap(decodeJobs).sort((a, b) => a.offset - b.offset);
     expect([nextOffset, loaded]).toEqual([jobs.nextOffset, [...unfinished]]);
-    expect(new PartitionJobs(nextOffset, chunks, nextOffset)).toMatchObject({
+    expect(new PartitionJobs(nextOffset, chunks)).toMatchObject({
       size: jobs.size,
       dyingCount: jobs.dyingCount,
       startOffset: loaded[0]?.offset ?? nextOffset,
@@ -86,7 +86,7 @@ test('a load fences every earlier writer', () => {
 });
 
 test('a save has only the chunks that have changed', () => {
-  const jobs = new PartitionJobs(0, [], 0);
+  const jobs = new PartitionJobs(0, []);
   for (let offset = 0; offset < 50_000; offset++) jobs.retry(jobs.begin(offset), '', 5, 0, 1e12);
   jobs.takeChanges('details and errors');
   jobs.finish(jobs.begin(60_000));
@@ -96,9 +96,9 @@ test('a save has only the chunks that have changed', () => {
 });
 
 test('the state is cut where the logs part', () => {
-  const before = new PartitionJobs(0, [], 0);
+  const before = new PartitionJobs(0, []);
   for (const offset of [3, 9, 600]) before.begin(offset);
-  const jobs = new PartitionJobs(601, before.takeChanges('details and errors').chunks, 9);
+  const jobs = new PartitionJobs(9, before.takeChanges('details and errors').chunks);
   expect([jobs.nextOffset, jobs.waiting.takeDue(0, 9).map(({ offset }) => offset)]).toEqual([
     9,
     [3],
@@ -109,11 +109,11 @@ test('the state is cut where the logs part', () => {
 });
 
 test('the next leader does not take a job that has failed for a running one', () => {
-  const jobs = new PartitionJobs(0, [], 0);
+  const jobs = new PartitionJobs(0, []);
   const [failed, running] = [jobs.begin(0), jobs.begin(1)];
   jobs.lock(failed, 7);
   jobs.lock(running, 8);
   jobs.retry(failed, 'no', 3, 0, 100);
   const { nextOffset, chunks } = jobs.takeChanges('details and errors');
-  expect(new PartitionJobs(nextOffset, chunks, nextOffset).locked).toMatchObject([{ offset: 1 }]);
+  expect(new PartitionJobs(nextOffset, chunks).locked).toMatchObject([{ offset: 1 }]);
 });

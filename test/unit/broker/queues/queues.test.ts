@@ -358,14 +358,16 @@ test('dead letters do not go among the jobs of another queue, but a queue may wa
 });
 
 test('one save is under way at a time, also when a dropped job was dying', async () => {
-  const { work, send, pass, sleep, counts } = await queueWorld();
+  const { work, send, pass, sleep, counts, cluster } = await queueWorld();
+  const { queues } = cluster.servers.node(1).server.broker.services;
   const { save } = SavedJobs.prototype;
   let [saving, most] = [0, 0];
   using _ = vi.spyOn(SavedJobs.prototype, 'save').mockImplementation(async function (stored) {
     most = Math.max(most, ++saving);
     const changes = await save.call(this, stored);
     // An operator has dropped the job meanwhile.
-    if (changes.dying.length > 0) this.jobs.addDrop({ offset: 0, leaderEpoch: 0 });
+    const { jobs } = queues.partitionAt({ queue: 'q', topic: 't', partition: 0 });
+    if (changes.dying.length > 0) jobs.addDrop({ offset: 0, leaderEpoch: 0 });
     await sleep(1);
     saving--;
     return changes;

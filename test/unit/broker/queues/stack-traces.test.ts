@@ -46,19 +46,21 @@ test('a dead letter that fits only without its stack trace is stored without it'
   expect(letters.map(({ error, stack }) => [error, stack])).toEqual([['Error: deep', undefined]]);
 });
 
-test('the stack traces of retrying jobs take bounded memory, and leave some for dying ones', () => {
-  const jobs = new PartitionJobs(0, [], 0);
+test('equal stack traces are kept once, and those of dying jobs are dropped last', () => {
+  const jobs = new PartitionJobs(0, []);
   const failed = (offset, attempts = 2) => {
     const job = jobs.begin(offset);
     jobs.retry(job, 'boom', attempts, 0, 0);
-    jobs.setStack(job, 'x'.repeat(4_096));
+    jobs.setStack(job, `${attempts}`.repeat(4_096));
     return job;
   };
   const retrying = upTo(1_000).map((offset) => failed(offset));
-  expect(retrying.filter(({ stack }) => stack)).toHaveLength(256);
-  expect(failed(1_000, 1).stack).not.toBe('');
-  for (const job of retrying) jobs.finish(job);
-  expect(failed(1_001).stack).not.toBe('');
+  const dying = failed(1_000, 1);
+  expect(jobs.stackBytes).toBeLessThan(9_000);
+  jobs.dropStacks();
+  expect([...retrying, dying].filter(({ stack }) => stack)).toEqual([dying]);
+  for (const job of [...retrying, dying]) jobs.finish(job);
+  expect([jobs.stackBytes, jobs.heapBytes]).toEqual([0, 0]);
 });
 
 test('a job that cannot be decoded has the stack trace of its decoder', async () => {

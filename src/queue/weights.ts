@@ -1,0 +1,50 @@
+import { type Chunk, decodeChunk } from './job-chunks.ts';
+import { SharedTexts } from './shared-texts.ts';
+
+/** What the parts of a queue take of the heap, in bytes. */
+export const WEIGHTS = {
+  /** On every broker, with its metrics and its two topics. */
+  queue: 24_000,
+  /** At the leader, also while it rests. */
+  partition: 500,
+  openPartition: 11_000,
+  /** However few jobs it has. */
+  chunk: 3_000,
+  job: 225,
+  fatalError: 500,
+  drop: 100,
+  busyKey: 220,
+  /** The typed array of a key with two or more blocked records. */
+  blockedList: 250,
+  throttledKey: 330,
+  /** A record that was read ahead, without its bytes. */
+  offer: 700,
+  /** At the coordinator. */
+  storedPartition: 450,
+  storedChunk: 300,
+} as const;
+
+/** Outside the heap. */
+export const BLOCKED_RECORD_BYTES = 2;
+
+/**
+ * What stored jobs will take of the heap. It decodes one chunk at a time, as all may not fit.
+ *
+ * @throws CorruptError
+ */
+export function weighChunks(chunks: readonly Chunk[], hasThrottle: boolean): number {
+  const errors = new SharedTexts();
+  const startedKeys = new Set<number>();
+  let bytes = 0;
+  for (const chunk of chunks) {
+    const { jobs, drops } = decodeChunk(chunk);
+    bytes += WEIGHTS.chunk + jobs.length * WEIGHTS.job + drops.length * WEIGHTS.drop;
+    for (const { lastError, fatalError, keyHash, startedKeyHash } of jobs) {
+      errors.replace('', lastError);
+      if (fatalError !== undefined) bytes += WEIGHTS.fatalError;
+      if (keyHash !== undefined) bytes += WEIGHTS.busyKey;
+      if (hasThrottle && startedKeyHash !== undefined) startedKeys.add(startedKeyHash);
+    }
+  }
+  return bytes + errors.bytes + startedKeys.size * WEIGHTS.throttledKey;
+}

@@ -1,0 +1,205 @@
+import { expect, test, vi } from 'vitest';
+import { JobRecords } from '../../../../src/broker/queues/job-records.ts';
+import { fail, hang, IDLE, queueWorld, upTo } from '../../../support/queue-world.ts';
+import { erasureWorld } from '../erasures/erasure-world.ts';
+
+const HOUR = { firstMs: 3_600_000, maxMs: 3_600_000 };
+const later = (job) => job.retry({ delayMs: 3_600_000 });
+
+async function smallWorld(heap, spec = {}, partitions = 1, offHeap = '64MiB') {
+  const settings = { 'state.heap.bytes': heap, 'state.off.heap.bytes': offHeap };
+  const world = await queueWorld(spec, { partitions, settings });
+  const { cluster, run, admin } = world;
+  return {
+    ...world,
+    budget: () => cluster.servers.node(1).server.broker.services.stateBudget,
+    health: async () => (await run(admin.checkHealth())).problems.map(({ cause }) => cause).join(),
+    async restartWith(bytes) {
+      await cluster.killNode(1);
+      await run(cluster.servers.start(1, { 'state.heap.bytes': bytes }));
+      await world.pass(3_000);
+    },
+  };
+}
+
+test('in an outage the largest queue waits and is named, another goes on, and no job is lost', async () => {
+  const world = await smallWorld('512KiB', { backoff: HOUR }, 4);
+  const { work, send, pass, run, admin, client, cluster, counts, budget, health } = world;
+  let isDown = true;
+  const done = new Set();
+  work(({ value }) => (isDown ? fail() : done.add(value)), { concurrency: 100 }).ended.catch(
+    () => {},
+  );
+  await send(upTo(3_000));
+  await pass(2_000);
+  expect(budget().heap.freeBytes).toBeGreaterThan(0);
+  expect(await health()).toMatch(/largest holder is jobs of q/);
+  expect(await health()).toMatch(/queue q is held up.*memory/);
+  await cluster.addTopic('u');
+  await run(admin.createQueue('r', { topics: ['u'] }));
+  client
+    .queue('r')
+    .run({ concurrency: 20 }, hang)
+    .catch(() => {});
+  await send(upTo(20), { topic: 'u' });
+  await pass(1_000);
+  expect((await run(admin.describeQueue('r'))).running).toBe(20);
+  isDown = false;
+  await run(admin.retryJobs('q', { all: true }));
+  await pass(3_000);
+  expect([done.size, await counts()]).toEqual([3_000, IDLE]);
+  for (const name of 'qr') await run(admin.deleteQueue(name));
+  await pass(61_000);
+  const kinds = Object.values(budget()).flatMap((pool) => [...pool.bytesByKind().keys()]);
+  expect(kinds.join()).not.toMatch(/job|queue|stack/);
+});
+
+test('a queue goes on by itself when another holder frees memory', async () => {
+  const { work, send, pass, budget } = await smallWorld('512KiB', { lockMs: 300_000 });
+  const other = { kind: 'other', name: '' };
+  budget().heap.charge(other, 1e6);
+  const { seen } = work(later);
+  await send(upTo(500));
+  await pass(1_000);
+  expect(seen.length).toBeLessThan(200);
+  budget().heap.release(other);
+  await pass(500);
+  expect(seen).toHaveLength(500);
+});
+
+test('`perKey` stops reading ahead with enough ready keys, which is no problem', async () => {
+  const { work, pass, run, client, budget, health } = await smallWorld('2MiB', { perKey: {} });
+  const jobs = upTo(5_000).map((n) => ({ topic: 't', key: `${n}`, value: n }));
+  await run(client.producer({ key: 'string', value: 'json' }).sendBatch(jobs));
+  work(hang);
+  await pass(1_000);
+  expect(budget().heap.heldBytes('jobs')).toBeLessThan(600_000);
+  expect(await health()).toBe('');
+});
+
+test('blocked records stay within the budget, and in order', async () => {
+  const world = await smallWorld('8MiB', { order: 'key' }, 1, '1KiB');
+  const first = Promise.withResolvers<void>();
+  const { seen } = world.work(() => first.promise);
+  await world.send(upTo(600), { key: 'a' });
+  await world.pass(500);
+  expect((await world.run(world.admin.describeQueue('q'))).blocked).toBeLessThan(512);
+  first.resolve();
+  await world.pass(20_000);
+  expect(seen).toEqual(upTo(600).map((n) => `${n}#1`));
+});
+
+test('stack traces give way to jobs', async () => {
+  const { work, send, pass, budget, counts } = await smallWorld('512KiB', { backoff: HOUR });
+  work(({ value }) =>
+    Promise.reject(Object.assign(new Error(), { stack: `${value}`.padEnd(4_000, 'x') })),
+  );
+  await send(upTo(50));
+  await pass(500);
+  expect(budget().heap.bytesByKind().get('stack-traces')).toBeGreaterThan(200_000);
+  await send(upTo(300));
+  await pass(1_000);
+  expect(budget().heap.freeBytes).toBeGreaterThan(0);
+  expect(await counts()).toEqual({ ...IDLE, retrying: 350 });
+});
+
+test('idle partitions rest, count their backlog, and wake for a worker', async () => {
+  const world = await smallWorld('256KiB', { concurrency: 5 }, 8);
+  const { work, send, pass, counts, budget } = world;
+  const open = () => budget().heap.heldBytes('open-queues');
+  await send([1, 2], { partition: 3 });
+  expect([await counts(), open()]).toEqual([{ ...IDLE, waiting: 2 }, 0]);
+  const { seen } = work(({ value, attempt }) => value === 3 && attempt === 1 && world.sleep(7_000));
+  await pass(500);
+  expect(seen).toEqual(['1#1', '2#1']);
+  await pass(6_000);
+  expect(open()).toBe(0);
+  await send([3], { partition: 3 });
+  await pass(13_000);
+  await world.restartWith('256KiB');
+  expect([seen, await counts(), open()]).toEqual([['1#1', '2#1', '3#1'], IDLE, 0]);
+});
+
+test('queues that would not fit are refused, and with less memory they are named', async () => {
+  const { run, admin, failure, restartWith, health, pass } = await smallWorld('2400KiB');
+  const create = (name) => admin.createQueue(name, { topics: ['t'] });
+  for (const n of upTo(46)) await run(create(`q${n}`));
+  expect((await failure(create('more'))).message).toContain('too little memory for 48 queues');
+  await restartWith('64KiB');
+  await run(create('q'));
+  expect(await health()).toContain('no memory for so many queues');
+  for (const n of upTo(8)) await run(admin.deleteQueue(`q${n}`));
+  await pass(1_000);
+  expect(await health()).not.toContain('held up');
+});
+
+async function overfull(...sizes) {
+  const world = await smallWorld('64MiB', {}, sizes.length);
+  const { queue } = world.work(later, { concurrency: 1_000 });
+  for (const [partition, size] of sizes.entries()) await world.send(upTo(size), { partition });
+  await world.pass(2_000);
+  await world.run(queue.close());
+  await world.restartWith('1MiB');
+  expect(await world.health()).toMatch(/queue q is held up: t-\d: its stored jobs need \d/);
+  return world;
+}
+
+test('stored jobs that do not fit are loaded when others have finished', async () => {
+  const { work, run, admin, pass, counts } = await overfull(3_000, 3_000);
+  const { seen } = work(undefined, { concurrency: 1_000 });
+  await run(admin.retryJobs('q', { all: true }));
+  await pass(3_000);
+  expect([seen.length, await counts()]).toEqual([6_000, IDLE]);
+});
+
+test('a queue whose jobs never fit can be retried in part, paused and reset', async () => {
+  const { work, run, admin, pass, counts, failure, health } = await overfull(5_000, 10);
+  const { seen } = work();
+  const error = await failure(admin.retryJobs('q', { all: true }, { timeoutMs: 2_000 }));
+  expect([seen.length, error.message]).toEqual([10, expect.stringContaining('jobs need')]);
+  await run(admin.pauseQueue('q'));
+  await run(admin.resetQueue('q', { to: 'earliest' }));
+  await pass(1_000);
+  expect([await counts(), await health()]).toEqual([
+    { ...IDLE, waiting: 5_010 },
+    'queue q is paused',
+  ]);
+});
+
+test('such a queue can be deleted', async () => {
+  const { run, admin, health } = await overfull(5_000);
+  await run(admin.deleteQueue('q'));
+  expect(await health()).toBe('');
+});
+
+test('the jobs of one key share their reads', async () => {
+  const { work, send, pass } = await queueWorld({ perKey: {} });
+  await send(upTo(2_000), { key: 'a' });
+  using walk = vi.spyOn(JobRecords.prototype, 'walk');
+  const { seen } = work(undefined, { concurrency: 100 });
+  await pass(2_000);
+  expect(seen).toEqual(upTo(2_000).map((n) => `${n}#1`));
+  expect(walk.mock.calls.length).toBeLessThan(20);
+});
+
+const SLOW = { perKey: { rate: { jobs: 1, perMs: 5_000 } } };
+
+test('a record that was read ahead of its key and then deleted is not handed out', async () => {
+  const { work, send, pass, run, admin } = await queueWorld(SLOW);
+  await send(upTo(5), { key: 'a' });
+  const { seen } = work();
+  await pass(500);
+  await run(admin.deleteRecords([{ topic: 't', partition: 0, beforeOffset: 4 }]));
+  await pass(30_000);
+  expect(seen).toEqual(['0#1', '4#1']);
+});
+
+test('nor is an erased one', async () => {
+  const world = await erasureWorld(SLOW);
+  await world.append('a', 'first', 'SECRET', 'SECRET');
+  const { seen } = world.work();
+  await world.pass(500);
+  await world.erase('a');
+  await world.pass(30_000);
+  expect(seen).toEqual(['first#1', 'null#1']);
+});

@@ -18,6 +18,8 @@ export const COSTS: Record<string, Measure> = {
   snappy: { nodes: 1, run: (client, nodes) => decoding(client, nodes, 'snappy') },
   linger: { nodes: 3, run: lingering },
   zod: { nodes: 1, run: validating },
+  jobs: { nodes: 1, run: (client, nodes) => working(client, nodes, 200_000, {}) },
+  'one-key': { nodes: 1, run: (client, nodes) => working(client, nodes, 20_000, { perKey: {} }) },
   ...IDLE_PARTITIONS,
 };
 
@@ -81,6 +83,30 @@ async function lingering(
     await Promise.all(sends);
   };
   return { "the nodes' µs for an event": await cpuPerEvent(3_000, () => nodes.cpuSeconds(), send) };
+}
+
+/** Jobs that do nothing, all with one key. */
+async function working(
+  client: Client,
+  nodes: ClusterNodes,
+  count: number,
+  limits: { readonly perKey?: object },
+): Promise<Figures> {
+  await client.admin().createTopic({ name: topic, partitionCount: 1 });
+  await client.admin().createQueue(topic, { topics: [topic], ...limits });
+  const producer = client.producer({ key: 'string' });
+  const send = atFullSpeed([new Uint8Array(100)], (value) =>
+    producer.send({ topic, key: 'k', value }),
+  );
+  const work = async (jobs: number): Promise<void> => {
+    await send(jobs);
+    await using queue = client.queue(topic);
+    let left = jobs;
+    await new Promise<void>((resolve, reject) =>
+      queue.run({ concurrency: 100 }, () => --left === 0 && resolve()).catch(reject),
+    );
+  };
+  return { "the node's µs for a job": await cpuPerEvent(count, () => nodes.cpuSeconds(), work) };
 }
 
 async function validating(client: Client): Promise<Figures> {

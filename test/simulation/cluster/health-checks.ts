@@ -51,8 +51,10 @@ export class HealthChecks {
   /** Once all has healed and damping has ended, health names no fault. */
   async expectNoProblem(): Promise<void> {
     const endMs = this.#world.nowMs + DAMPING_MS;
+    const isTiny = 'state.heap.bytes' in this.#world.settings;
+    const expected = isTiny ? [...OF_USERS, 'memory-low'] : OF_USERS;
     for (;;) {
-      const left = (await this.#check())?.filter(({ kind }) => !OF_USERS.includes(kind));
+      const left = (await this.#check())?.filter(({ kind }) => !expected.includes(kind));
       if (left?.length === 0) return;
       if (this.#world.nowMs > endMs)
         throw new Error(`all has healed, and health says: ${textOf(left)}`);

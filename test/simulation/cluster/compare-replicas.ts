@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { MemoryFiles } from '../../../src/env/memory-files.ts';
 import {
   decodeCheckpoints,
@@ -87,6 +88,16 @@ function* recordsOf({ batches }: Copy): Iterable<StoredRecord> {
   }
 }
 
+function tableOf(copy: Copy, end: number): Map<string, string> {
+  const table = new Map<string, string>();
+  for (const { offset, key, value } of recordsOf(copy)) {
+    if (offset >= end) break;
+    if (value === null) table.delete(key);
+    else table.set(key, value);
+  }
+  return table;
+}
+
 const textOf = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString();
 
 /**
@@ -100,7 +111,13 @@ function difference(one: Copy, other: Copy): string | undefined {
   // A leader that stops may keep a write of its own that its successor never got.
   const [a, b] = [mayGrow ? one.mark.highWatermark : one.mark.endOffset, other.mark.endOffset];
   if (a > b || (a < b && !mayGrow)) return `one ends at offset ${a}, the other at ${b}`;
-  const start = Math.max(localStartOf(one.mark), localStartOf(other.mark));
+  // Each replica compacts for itself, and stamps tombstones with its own time.
+  const compactedTo = mayGrow
+    ? Math.max(one.mark.firstDirtyOffset, other.mark.firstDirtyOffset)
+    : 0;
+  if (compactedTo > 0 && compactedTo <= a && !isDeepStrictEqual(tableOf(one, a), tableOf(other, a)))
+    return `the newest values before offset ${a}`;
+  const start = Math.max(localStartOf(one.mark), localStartOf(other.mark), compactedTo);
   const offsets = new Set([...one.batches.keys(), ...other.batches.keys()]);
   const wrong = [...offsets].find(
     (offset) =>

@@ -17,12 +17,13 @@ import {
   valuesOf,
 } from '../support/every-feature.ts';
 import { allEvicted, bucketOptions, checkLevel6 } from '../support/level-6-features.ts';
+import { checkLevel7 } from '../support/level-7-features.ts';
 import { finished, TemporaryFolder, varveWith } from '../support/processes.ts';
 import { releasedClient, releasedProgram } from '../support/released-program.ts';
 import { archiveOf } from './directory-content.ts';
 
 const OPTIONS = [...FEW_SHARDS, ...LONG_SESSIONS];
-const LEVELS = { ef47f196: 5, d656a34e: 6 } as const;
+const LEVELS = { ef47f196: 5, d656a34e: 6, '458f3644': 7 } as const;
 type Release = keyof typeof LEVELS;
 const RELEASES = Object.keys(LEVELS) as Release[];
 const realNow = Date.now;
@@ -57,6 +58,7 @@ function optionsWith(bucket: string): string[] {
 async function checkFixture(client: Client, release: Release): Promise<void> {
   await checkEveryFeature(client);
   if (LEVELS[release] >= 6) await checkLevel6(client);
+  if (LEVELS[release] >= 7) await checkLevel7(client);
 }
 
 async function expectBucketInUse(cluster: ClusterProcesses, client: Client): Promise<void> {
@@ -105,7 +107,7 @@ test.each(
   await checkFixture(client, release);
   await changeReminders(client, ' early');
   expect(await cluster.ask(1, 'cluster', 'upgrade')).toMatch(
-    new RegExp(`${LEVELS[release]}.*${NEWEST_LEVEL}`, 's'),
+    new RegExp([...new Set([LEVELS[release], NEWEST_LEVEL])].join('.*'), 's'),
   );
   await checkFixture(client, release);
   if (LEVELS[release] >= 6) await expectBucketInUse(cluster, client);
@@ -155,7 +157,8 @@ test.each(RELEASES)(
       await useEveryFeature(client);
       await checkEveryFeature(client);
       await changeReminders(client, ' early');
-      expect((await cluster.try(1, 'cluster', 'upgrade')).code).not.toBe(0);
+      const { code } = await cluster.try(1, 'cluster', 'upgrade');
+      expect(code === 0).toBe(LEVELS[release] === NEWEST_LEVEL);
       expect((await client.admin().describeTopic('wallets')).partitions[0].isrIds).toContain(3);
     }
     await restart([1, 2], released);
@@ -224,23 +227,26 @@ test.each(RELEASES)(
   },
 );
 
-test.each(RELEASES)('a node of release %s never ignores a deduplication id', async (release) => {
-  await using cluster = ClusterProcesses.alone(...OPTIONS);
-  cluster.node(1).program = releasedProgram(cluster.folder.path, release);
-  await cluster.start(1);
-  await using client = await cluster.connect();
-  const producer = client.producer();
-  const send = (topic: string) =>
-    producer.send({ topic, key: 'k', value: 'v', deduplicationId: 'id' });
-  for (const name of ['none', 'lookup', 'events'])
-    await client.admin().createTopic({ name, configs: { 'key.index': name } });
-  for (const topic of ['none', 'lookup']) {
-    await expect(send(topic)).rejects.toThrow('needs metadata.version 7');
-    expect(await valuesOf(client, topic)).toEqual([]);
-  }
-  for (const duplicate of [false, true])
-    expect(await send('events')).toMatchObject({ offset: 0, duplicate });
-});
+test.each(RELEASES.filter((release) => LEVELS[release] < 7))(
+  'a node of release %s never ignores a deduplication id',
+  async (release) => {
+    await using cluster = ClusterProcesses.alone(...OPTIONS);
+    cluster.node(1).program = releasedProgram(cluster.folder.path, release);
+    await cluster.start(1);
+    await using client = await cluster.connect();
+    const producer = client.producer();
+    const send = (topic: string) =>
+      producer.send({ topic, key: 'k', value: 'v', deduplicationId: 'id' });
+    for (const name of ['none', 'lookup', 'events'])
+      await client.admin().createTopic({ name, configs: { 'key.index': name } });
+    for (const topic of ['none', 'lookup']) {
+      await expect(send(topic)).rejects.toThrow('needs metadata.version 7');
+      expect(await valuesOf(client, topic)).toEqual([]);
+    }
+    for (const duplicate of [false, true])
+      expect(await send('events')).toMatchObject({ offset: 0, duplicate });
+  },
+);
 
 test('the upgrade carries an erasure of release ef47f196 to the dead letters that it has left', async () => {
   await using cluster = ClusterProcesses.alone(...OPTIONS, '--set', 'log.cleaner.backoff.ms=100');

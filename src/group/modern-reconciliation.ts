@@ -27,7 +27,7 @@ export function reconcile(
   const { memberEpoch, state, pendingRevocation } = member;
   if (state === 'stable' && memberEpoch === group.targetEpoch) return undefined;
   if (state === 'unrevoked' && ownsAny(owned, pendingRevocation))
-    return whileRevoking(group, member, owned);
+    return partlyRevoked(member, owned);
   // Each confirmed revocation is an epoch of its own, until the member reaches that of the target.
   const epoch = state === 'unrevoked' ? memberEpoch + 1 : memberEpoch;
   const next = nextAssignment(group, member, epoch, owned);
@@ -36,29 +36,20 @@ export function reconcile(
 }
 
 /**
- * One long handler must not leave other partitions unread. So a member that still works on a revoked
- * partition frees those that it has given up, and gets those of its target that have no owner. Its
- * epoch stays, and with it the deadline of the revocation.
+ * Frees the partitions that a member has given up, while it still works on others. Its epoch stays,
+ * and with it the deadline of the revocation. It gets no new ones meanwhile, as it may be stuck.
  */
-function whileRevoking(
-  group: ModernGroup,
+function partlyRevoked(
   member: ModernMember,
   owned: readonly TopicPartitions[] | null,
 ): MemberAssignment | undefined {
   // Only members with a stream state a session timeout, and only their lists are known to follow
   // from the newest assignment. A Kafka client may be about to read a partition that it omits.
-  if (member.sessionTimeoutMs === undefined) return undefined;
-  const { state, memberEpoch } = member;
-  const kept = owned === null ? member.pendingRevocation : assignmentOf(owned);
+  if (owned === null || member.sessionTimeoutMs === undefined) return undefined;
+  const { state, assigned, memberEpoch } = member;
+  const kept = assignmentOf(owned);
   const pendingRevocation = filterAssignment(member.pendingRevocation, (topicId, partition) =>
     hasPartition(kept, topicId, partition),
-  );
-  const free = filterAssignment(
-    group.targets.get(member.memberId) ?? noPartitions,
-    (topicId, partition) => group.owners.get(topicId)?.get(partition) === undefined,
-  );
-  const assigned = assignmentOf(
-    [...member.assigned, ...free].map(([topicId, partitions]) => ({ topicId, partitions })),
   );
   const next = { ...epochs(member, memberEpoch), state, assigned, pendingRevocation };
   if (isSameState(member, next)) return undefined;

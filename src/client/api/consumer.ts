@@ -52,7 +52,7 @@ export interface ConsumerOptions<
   readonly value?: V;
   /**
    * Bytes to fetch ahead of the reader, shared by its partitions; 8 MiB by default. Large batches or
-   * hundreds of partitions can take three times as much.
+   * hundreds of partitions can take four times as much.
    */
   readonly prefetchBytes?: number;
   /**

@@ -130,14 +130,14 @@ export interface GroupConsumer<K extends Serialization = 'bytes', V extends Seri
   readonly assignment: readonly TopicPartition[];
 
   /**
-   * Offset of the record that is handed out next; `undefined` if this member does not have the
-   * partition.
+   * Offset of the record that is read next; `undefined` if this member does not have the partition.
+   * `run` reads ahead, so earlier records may still wait for a handler.
    */
   position(place: TopicPartition): number | undefined;
 
   /**
-   * For each partition of this member, how many records it has not been handed yet. Asks the
-   * leaders.
+   * For each partition of this member, how many records have yet to reach the loop or a handler.
+   * Asks the leaders.
    */
   lag(): Promise<(TopicPartition & { readonly lag: number })[]>;
 

@@ -65,9 +65,15 @@ export class DecodeRetries {
     try {
       return await watch(first);
     } catch (failure) {
-      const retry = (): Promise<T> => this.#retry(failure, place, () => watch(decode()), isWanted);
-      if (!isSerial || !(failure instanceof TransientFailure)) return await retry();
-      const retried = this.#serialRetries.then(retry);
+      const again = (): Promise<T> => watch(decode());
+      const retry = (last: unknown): Promise<T> => this.#retry(last, place, again, isWanted);
+      if (!isSerial || !(failure instanceof TransientFailure)) return await retry(failure);
+      const { clock } = this.#env;
+      const dueMs = clock.monotonicMs() + BACKOFF.firstMs / 2;
+      // The wait behind other records counts as the first pause.
+      const retried = this.#serialRetries.then(() =>
+        clock.monotonicMs() >= dueMs && isWanted() ? again().catch(retry) : retry(failure),
+      );
       this.#serialRetries = retried.catch(() => {});
       return await retried;
     }

@@ -9,6 +9,9 @@ import {
 } from './lane.ts';
 import type { PartitionReader } from './partition-reader.ts';
 
+/** Such a batch is probably from a quiet partition, which must not wait for the backlogs. */
+const SMALL_BATCH_RECORDS = 64;
+
 export interface FetchBufferSettings {
   readonly checkCrcs: boolean;
   /** The limit of `LaneTotals.decompressedBytes`. */
@@ -220,11 +223,14 @@ export class FetchBuffer {
     return lane;
   }
 
-  /** Only blocked readers exceed the limit. A batch of one record is never put back. */
+  /** Only blocked readers exceed the limit. Half as much again is reserved for small batches. */
   #mustDefer(lane: Lane): boolean {
     if (this.#freeToDecompress >= 0) return false;
     const batch = lane.peek();
-    if (batch === undefined || batch.compression === 0 || batch.recordCount === 1) return false;
+    if (batch === undefined || batch.compression === 0) return false;
+    const hasReserve = -2 * this.#freeToDecompress < this.#settings.decompressedBytes;
+    // A batch of one record is never put back.
+    if (batch.recordCount <= (hasReserve ? SMALL_BATCH_RECORDS : 1)) return false;
     this.#deferred.add(lane);
     this.#current = undefined;
     return true;

@@ -22,6 +22,8 @@ export class GroupCommits {
   readonly #held: () => readonly HeldPartition[];
   readonly #send: Send;
   readonly #committer: Committer | undefined;
+  /** Called if the broker has refused a commit's metadata. */
+  onMetadataRefused: (error: unknown) => void = () => {};
   #maxMetadataBytes = MAX_METADATA_BYTES;
   /** Settles when the commits that were asked for are over. */
   #last: Promise<unknown> = Promise.resolve();
@@ -111,6 +113,7 @@ export class GroupCommits {
   #learnLimit(error: unknown): boolean {
     if (!VarveError.is(error) || error.code !== 'OFFSET_METADATA_TOO_LARGE') return false;
     this.#maxMetadataBytes = 0;
+    this.onMetadataRefused(error);
     return true;
   }
 }

@@ -86,6 +86,8 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   async lag(): Promise<(TopicPartition & { readonly lag: number })[]> {
     const { state, start } = this.#driver;
     const held = [...state.held.all];
+    // Taken together, as `run` goes on during the calls.
+    const read = held.map(({ position, waitingCount }) => ({ position, waitingCount }));
     const [firsts, ends, counts] = await Promise.all([
       start.find(held, 'earliest'),
       start.find(held, 'latest'),
@@ -93,7 +95,9 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     ]);
     return held.map((each, at) => ({
       ...placeOf(each),
-      lag: counts[at] ?? Math.max(0, ends[at]! - Math.max(firsts[at]!, each.position)),
+      lag:
+        read[at]!.waitingCount +
+        (counts[at] ?? Math.max(0, ends[at]! - Math.max(firsts[at]!, read[at]!.position))),
     }));
   }
 

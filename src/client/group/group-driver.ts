@@ -89,6 +89,11 @@ export class GroupDriver {
       (commits) => this.#session!.commit(commits),
       committer,
     );
+    this.commits.onMetadataRefused = (err) =>
+      this.#warn(
+        err,
+        'a rebalance will repeat the records that finish out of order; raise offset.metadata.max.bytes to 4096',
+      );
     this.lateCommits = new LateCommits(settings.session.group, this.commits, deps);
     this.#cleanups = [
       deps.metadata.keepFresh(() => new Set(held.all.map(({ topic }) => topic))),

@@ -25,6 +25,8 @@ export const MAX_METADATA_BYTES: number = 4_000;
  */
 const FORMAT = /^varve:(\d{1,15})\+(\d{1,15})(?:-(.+)|~([\w-]+))$/;
 const LIST = /^0(?:,\d{1,15})*$/;
+/** A longer list is deflated, as a broker may take less than the default. */
+const MAX_PLAIN_BYTES = 512;
 const MAX_LIST_BYTES = 1024 * 1024;
 /** The most gaps in a list. They fit into `MAX_LIST_BYTES`, however long their numbers are. */
 const MAX_GAPS = 65_000;
@@ -41,7 +43,8 @@ export function toStored({ end, pending }: GroupOffset, maxBytes: number): Store
     const gaps = pending.slice(0, count).map((each) => each - offset);
     const head = `varve:${offset}+${limit - offset}`;
     const plain = `${head}-${gaps.join()}`;
-    const metadata = plain.length <= maxBytes ? plain : `${head}~${packedGaps(gaps)}`;
+    const metadata =
+      plain.length <= Math.min(maxBytes, MAX_PLAIN_BYTES) ? plain : `${head}~${packedGaps(gaps)}`;
     if (metadata.length <= maxBytes) return { offset, metadata };
   }
 }

@@ -102,6 +102,11 @@ export class HeldPartition extends PartitionReader {
     return this.#round;
   }
 
+  /** The records before the position that no handler has begun, or that wait for a retry. */
+  get waitingCount(): number {
+    return this.#open.values().reduce<number>((count, id) => count + (id === null ? 1 : 0), 0);
+  }
+
   get hasBegunRecords(): boolean {
     return this.#begun.size > 0;
   }
@@ -141,7 +146,9 @@ export class HeldPartition extends PartitionReader {
     if (offset < this.position) {
       // The stored epoch must be replaced, even if the group ends up at the same offset.
       this.stored = undefined;
-      this.seek(offset);
+      // Unfinished records before the offset still exist. The move forgets the fetched epoch.
+      this.repeatFrom(offset);
+      this.moveTo(this.position);
     } else this.moveTo(offset);
   }
 
@@ -158,10 +165,22 @@ export class HeldPartition extends PartitionReader {
     return true;
   }
 
-  /** The records are queued again, for another attempt. */
-  suspend(work: Work): void {
-    for (const offset of work.offsets)
-      if (this.#open.get(offset) === work.id) this.#open.set(offset, null);
+  /** Queues a record again for another attempt. False if a pause or a move has taken it back. */
+  suspend(work: Work): boolean {
+    // The next attempt marks it anew. If there is none, the mark must not hold the partition.
+    this.#begun.delete(work.offsets[0]!);
+    return !this.isPaused && this.#requeue(work);
+  }
+
+  /** False if a move or `approve` has taken the records from the work. */
+  #requeue(work: Work): boolean {
+    let isAny = false;
+    for (const offset of work.offsets) {
+      if (this.#open.get(offset) !== work.id) continue;
+      this.#open.set(offset, null);
+      isAny = true;
+    }
+    return isAny;
   }
 
   /** A queued record is passed over without any work. */
@@ -175,7 +194,7 @@ export class HeldPartition extends PartitionReader {
       for (const offset of work.offsets)
         if (this.#open.get(offset) === work.id) this.#open.delete(offset);
     } else {
-      this.suspend(work);
+      this.#requeue(work);
       this.recall();
     }
   }

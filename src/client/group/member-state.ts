@@ -230,10 +230,10 @@ export class MemberState {
     work.held.end(work, isFinished);
   }
 
-  /** The work waits for a retry. The member may give up the partition meanwhile. */
-  suspendWork(work: Work): void {
+  /** As `HeldPartition.suspend`. The member may give up the partition before the retry. */
+  suspendWork(work: Work): boolean {
     stopAwaiting(work);
-    work.held.suspend(work);
+    return work.held.suspend(work);
   }
 
   /**

@@ -48,6 +48,11 @@ export class JobQueue {
     return this.#partitions.values();
   }
 
+  /** Beyond the member's limits, even an empty partition reads only if handlers may need that. */
+  get isFull(): boolean {
+    return this.#scheduler.readyPartitions >= this.#settings.concurrency && this.#usedShare >= 1;
+  }
+
   of(held: HeldPartition): PartitionJobs {
     let jobs = this.#partitions.get(held);
     if (jobs === undefined) {
@@ -85,7 +90,7 @@ export class JobQueue {
   /** The job for a free handler. It counts as running. */
   take(): Job | undefined {
     for (let job = this.#scheduler.next(); job !== undefined; job = this.#scheduler.next()) {
-      if (job.state === 'over') continue;
+      if (!job.isWanted) continue;
       if (this.#deps.mayStart?.(job) === false) {
         job.partition.postponed.push(job);
         continue;
@@ -121,7 +126,7 @@ export class JobQueue {
   /** Removes recalled jobs, and applies the limits again after they have changed from outside. */
   review(): void {
     for (const jobs of this.#partitions.values()) {
-      if (jobs.round !== jobs.held.round) this.#removeWaiting(jobs);
+      if (jobs.isRecalled) this.#removeWaiting(jobs);
       if (jobs.held.isLost && jobs.size === 0) this.#partitions.delete(jobs.held);
     }
     for (const jobs of this.#partitions.values()) {
@@ -144,8 +149,12 @@ export class JobQueue {
     if (failure !== undefined || !this.#wantsMore(jobs)) held.isBlocked = true;
     else if (held.isBlocked) this.#deps.unblock(held);
     // A program that seeks past the error must have had all records before it.
-    if (failure !== undefined && jobs.size === 0 && jobs.round === held.round)
+    if (failure !== undefined && jobs.size === 0 && !jobs.isRecalled)
       this.#deps.onFailed(failure.error);
+  }
+
+  get #usedShare(): number {
+    return Math.max(this.#waitingCount / MEMBER_JOBS, this.#waitingBytes / this.#deps.maxBytes);
   }
 
   #wantsMore(jobs: PartitionJobs): boolean {
@@ -166,11 +175,7 @@ export class JobQueue {
     // A blocked partition goes on only when that is worth a turn.
     if (room <= (jobs.held.isBlocked ? TURN_RECORDS / 2 : 0)) return false;
     if (jobs.decoding.size >= concurrency) return false;
-    const used = Math.max(
-      this.#waitingCount / MEMBER_JOBS,
-      this.#waitingBytes / this.#deps.maxBytes,
-    );
-    if (used < (waiting > concurrency + TURN_RECORDS ? BACKLOG_SHARE : 1)) return true;
+    if (this.#usedShare < (waiting > concurrency + TURN_RECORDS ? BACKLOG_SHARE : 1)) return true;
     this.#crowdedOut.add(jobs);
     return false;
   }
@@ -182,7 +187,6 @@ export class JobQueue {
   }
 
   #removeWaiting(jobs: PartitionJobs): void {
-    jobs.round = jobs.held.round;
     for (const job of jobs.removeWaiting()) {
       job.retryTimer?.cancel();
       this.#countWaiting(job, -1);

@@ -36,7 +36,7 @@ export class JobReader {
 
   /** Reads one record. False if no partition both wants and has one. */
   read(): boolean {
-    if (this.#decodingCount >= this.#settings.concurrency) return false;
+    if (this.#decodingCount >= this.#settings.concurrency || this.#deps.queue.isFull) return false;
     if (this.#last?.held.isBlocked) this.#records.endTurn();
     let record: ConsumerRecord | undefined;
     try {
@@ -58,7 +58,7 @@ export class JobReader {
     const held = buffer.currentReader as HeldPartition;
     if (this.#last?.held !== held) this.#last = queue.of(held);
     // The fetcher moves back by itself if the log has lost records.
-    if (this.#last.round !== held.round) queue.review();
+    if (this.#last.isRecalled) queue.review();
     return this.#last;
   }
 

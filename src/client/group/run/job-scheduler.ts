@@ -17,6 +17,10 @@ export class JobScheduler {
     this.#concurrency = concurrency;
   }
 
+  get readyPartitions(): number {
+    return this.#turns.size;
+  }
+
   /** @param waitingCount all jobs of the member that do not run */
   add(job: Job, waitingCount: number): void {
     const length = job.chain?.length ?? 0;

@@ -20,7 +20,6 @@ export class Job {
   /** Counts the partition's records. Offsets would not, after compaction. */
   readonly serial: number;
   readonly bytes: number;
-  readonly #round: number;
   state: 'waiting' | 'running' | 'over' = 'waiting';
   /** Undefined while a deserializer works on it. */
   record: AnyRecord | Unreadable | undefined;
@@ -39,16 +38,11 @@ export class Job {
     this.offset = offset;
     this.serial = partition.addedCount;
     this.bytes = bytes;
-    this.#round = partition.held.round;
   }
 
-  /** After a seek, a pause or a revocation the record is read again, or by another member. */
-  get isRecalled(): boolean {
-    return this.#round !== this.partition.held.round;
-  }
-
+  /** After a seek, a pause or a revocation a waiting record is read again, or by another member. */
   get isWanted(): boolean {
-    return this.state !== 'over' && !this.isRecalled;
+    return this.state !== 'over' && !this.partition.isRecalled;
   }
 }
 
@@ -71,7 +65,7 @@ export class PartitionJobs {
   /** It waits for its turn at a handler. */
   isQueued = false;
   /** The last `HeldPartition.round` whose recalled jobs are removed. */
-  round: number;
+  #round: number;
   readonly #chains = new Map<string, KeyChain>();
   #oldest: Job | undefined;
   #newest: Job | undefined;
@@ -80,7 +74,12 @@ export class PartitionJobs {
 
   constructor(held: HeldPartition) {
     this.held = held;
-    this.round = held.round;
+    this.#round = held.round;
+  }
+
+  /** Its waiting jobs were taken back, and are yet to be removed. */
+  get isRecalled(): boolean {
+    return this.#round !== this.held.round;
   }
 
   get size(): number {
@@ -157,6 +156,7 @@ export class PartitionJobs {
     this.ready = new Fifo();
     this.postponed = [];
     this.failure = undefined;
+    this.#round = this.held.round;
     return waiting;
   }
 }

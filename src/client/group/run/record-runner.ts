@@ -152,7 +152,7 @@ export class RecordRunner implements View {
     const job = this.#handlers.hasFreeSlot ? this.#queue.take() : undefined;
     if (job === undefined) return false;
     const call = new HandlerCall(job);
-    if (!job.isRecalled && this.#driver.state.beginWork(call)) void this.#handlers.run(call);
+    if (this.#driver.state.beginWork(call)) void this.#handlers.run(call);
     else this.#queue.remove(job);
     return true;
   }
@@ -161,8 +161,9 @@ export class RecordRunner implements View {
     const { job, held } = call;
     const { timers, random } = this.#deps.env;
     this.#pacer.handlerEnded();
-    if (outcome === 'retry' && !job.isRecalled) {
-      this.#driver.state.suspendWork(call);
+    // Recalled jobs leave first, or this one would be taken for one of them.
+    this.onChange();
+    if (outcome === 'retry' && this.#driver.state.suspendWork(call)) {
       this.#queue.suspend(job);
       job.retryTimer = timers.after(backoffMs(RETRY_BACKOFF, job.attempts - 1, random), () => {
         this.#queue.setReady(job);

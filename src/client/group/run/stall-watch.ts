@@ -1,12 +1,13 @@
 import type { Logger } from '../../../telemetry/logger.ts';
 import type { Fetcher } from '../../consumer/fetcher.ts';
+import type { Failure } from '../../consumer/pull-iterator.ts';
 import type { PartitionJobs } from './partition-jobs.ts';
 
 const TICKS_UNTIL_WARNING = 10;
 
 /**
- * Keeps stalled partitions from holding the whole fetch buffer. Their shares fit into it, unless
- * there are hundreds of them, or their batches are large.
+ * Reports stalled partitions, and keeps them from holding the whole fetch buffer. Their shares fit
+ * into it, unless there are hundreds of them, or their batches are large.
  */
 export class StallWatch {
   readonly #fetcher: Fetcher;
@@ -14,6 +15,8 @@ export class StallWatch {
   readonly #group: string;
   /** How many records each partition had read at the last tick. */
   readonly #addedCounts = new WeakMap<PartitionJobs, number>();
+  /** For how long each read error has waited. */
+  readonly #failedTicks = new WeakMap<Failure, number>();
   #starvedTicks = 0;
 
   constructor(fetcher: Fetcher, logger: Logger, group: string) {
@@ -31,11 +34,23 @@ export class StallWatch {
       const isStalled = held.isBlocked && this.#addedCounts.get(jobs) === addedCount;
       if (isStarved && isStalled) fetcher.stop(held);
       this.#addedCounts.set(jobs, addedCount);
+      if (jobs.failure !== undefined) this.#watchFailure(jobs.failure);
     }
-    if (isStarved && fetcher.isFull && ++this.#starvedTicks === TICKS_UNTIL_WARNING)
+    if (isStarved && ++this.#starvedTicks === TICKS_UNTIL_WARNING)
       this.#logger.warn(
         { group: this.#group },
-        'handlers are idle because the buffer cannot hold a batch of each partition; raise `prefetchBytes`',
+        'the buffer cannot hold a batch of each partition, so handlers idle or batches are fetched again; raise `prefetchBytes`',
+      );
+  }
+
+  /** A record that hangs, or is retried for ever, must not hide the error behind it. */
+  #watchFailure(failure: Failure): void {
+    const ticks = (this.#failedTicks.get(failure) ?? 0) + 1;
+    this.#failedTicks.set(failure, ticks);
+    if (ticks === TICKS_UNTIL_WARNING)
+      this.#logger.warn(
+        { err: failure.error, group: this.#group },
+        'a partition cannot be read on; `run` fails once its earlier records are finished',
       );
   }
 }

@@ -49,7 +49,7 @@ describe.each([true, false])('with a broker that knows windows: %s', (hasFetchWi
     await fill(numbers(0, 100), 2);
     await read(1);
     await pass(1_000);
-    expect(fetchedBytes()).toBeLessThanOrEqual(3 * 10_000 + 2 * BATCH_BYTES);
+    expect(fetchedBytes()).toBeLessThanOrEqual(4 * 10_000 + 2 * BATCH_BYTES);
     expect(offsetsIn(await read(199), 99)).toEqual([0, 1]);
   });
 

@@ -168,3 +168,64 @@ test('wrong options are refused by name', async () => {
   );
   await expect(member.run({ timeoutMs: 0 }, never)).rejects.toThrow('timeoutMs');
 });
+
+test.each([false, true])('retries count and back off; pause and resume: %s', async (pauses) => {
+  const { send, join, sleep, pass } = await groupWorld();
+  await send(numbers(0, 8), (at) => ({ key: `${at}` }));
+  const member = join();
+  let [calls, skipped, most] = [0, 0, 0];
+  const onError = (_e, _r, { attempt }) => {
+    most = Math.max(most, attempt);
+    if (attempt === 3) skipped++;
+    return attempt < 3 ? 'retry' : 'skip';
+  };
+  member
+    .run({ onError }, async ({ offset }) => {
+      if (++calls === 8 && pauses) {
+        member.pause([T0]);
+        member.resume([T0]);
+      }
+      await sleep(50 + 7 * offset);
+      throw new Error('down');
+    })
+    .catch(() => {});
+  await pass(30_000);
+  expect([calls, skipped, most]).toEqual([24, 8, 3]);
+});
+
+test('a rebalance cancels the retry of a begun record', async () => {
+  const { send, join, pass } = await groupWorld(2);
+  await send([0, 1], (partition) => ({ partition }));
+  const m = join();
+  let isDown = true;
+  m.run({ onError: () => 'retry' }, (r) => {
+    m.begin(r);
+    if (isDown) throw new Error('x');
+    m.finish(r);
+  }).catch(() => {});
+  await pass(1000);
+  const b = join();
+  valuesOf(b);
+  await pass(1000);
+  isDown = false;
+  await pass(120_000);
+  expect(b.assignment.length).toBe(1);
+});
+
+test('a retry that never ends does not hide a later read error', async () => {
+  const { send, join, pass, warnings } = await groupWorld();
+  await send([0, '{', 2]);
+  let error;
+  join()
+    .run({ onError: () => 'retry' }, ({ offset }) => {
+      if (offset === 0) throw new Error('x');
+    })
+    .catch((e) => {
+      error = e;
+    });
+  await pass(20_000);
+  expect([error, warnings()]).toEqual([
+    undefined,
+    [expect.stringContaining('offset 1 of t-0 cannot be read')],
+  ]);
+});

@@ -88,3 +88,26 @@ test('the records that wait for a slow key do not keep their batches in memory',
     ...Array(19).fill(false),
   ]);
 });
+
+test.each([16, 256])(
+  'a short outage of a deserializer is short, concurrency %i',
+  async (concurrency) => {
+    const { send, join, pass, elapsedMs } = await groupWorld();
+    await send(numbers(0, 1000));
+    let isDown = true;
+    let handled = 0;
+    const value = {
+      serialize: (v) => v,
+      deserialize: async () => {
+        if (isDown) throw new Error('down');
+        return 1;
+      },
+    };
+    void join({ value }).run({ concurrency }, () => handled++);
+    await pass(500);
+    isDown = false;
+    const at = elapsedMs();
+    while (handled < 1000) await pass(100);
+    expect(elapsedMs() - at).toBeLessThan(3000);
+  },
+);

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
+import { Errors } from '../../../../../src/model/errors.ts';
 import { SimulatedRandom } from '../../../../simulation/env/simulated-random.ts';
+import { refuseWith } from '../../../../support/faulty-transport.ts';
 import { groupWorld, numbers, T0, valuesOf, ways } from '../group-world.ts';
 
 const never = () => new Promise(() => {});
@@ -192,16 +194,16 @@ test('a long handler keeps only its own partition from the next owner', async ()
   expect([...values, ...more]).toEqual([]);
 });
 
-test('partitions return to a member whose handler still runs, and nothing is repeated', async () => {
+test('a rebalance that is undone while a handler still runs repeats nothing', async () => {
   const { first, join, end, pass, run, offsets, warnings } = await busyMember();
   end(numbers(0, 11));
   const second = join();
   await pass(2_000);
   await run(second.close());
   await pass(2_000);
-  expect(first.assignment).toHaveLength(12);
   end([11]);
   await pass(2_000);
+  expect(first.assignment).toHaveLength(12);
   expect([await offsets(), warnings()]).toEqual([Array(12).fill(1), []]);
 });
 
@@ -212,4 +214,120 @@ test('a partial release does not restart rebalanceTimeoutMs', async () => {
   end(numbers(0, 11));
   await pass(1_000);
   expect(second.assignment).toHaveLength(12);
+});
+
+test('a truncation keeps the waiting records below it', async () => {
+  const { send, join, sleep, pass, wire, offsets } = await groupWorld();
+  await send(numbers(0, 3000), () => ({ key: 'k' }));
+  const seen = new Set();
+  void join().run(({ offset }) => seen.add(offset) && sleep(10));
+  await pass(1_000);
+  wire.onFetched = () => {
+    wire.onFetched = () => ({});
+    return { ...refuseWith(Errors.OFFSET_OUT_OF_RANGE)(), resumeOffset: 2999 };
+  };
+  await send([3000], () => ({ key: 'k' }));
+  await pass(60_000);
+  expect([seen.size, await offsets()]).toEqual([3001, [3001]]);
+});
+
+test('a stuck member does not collect free partitions', async () => {
+  const { send, join, pass, run } = await groupWorld(12);
+  const a = join();
+  const b = join();
+  valuesOf(b);
+  void (async () => {
+    for await (const _ of a) await never();
+  })();
+  await pass(3_000);
+  await send([0], () => a.assignment.toSorted((x, y) => x.partition - y.partition).at(-1));
+  await pass(500);
+  const c = join();
+  valuesOf(c);
+  await pass(3_000);
+  await run(b.close());
+  await run(c.close());
+  await pass(3_000);
+  const next = [join(), join()];
+  const values = next.map(valuesOf);
+  await pass(5_000);
+  await send(numbers(0, 12), (partition) => ({ partition }));
+  await pass(60_000);
+  expect(values.flat().length).toBeGreaterThanOrEqual(6);
+});
+
+test('lag counts waiting records', async () => {
+  const { send, join, pass, run } = await groupWorld(4);
+  await send(numbers(0, 12000), (at) => ({ key: 'k', partition: at % 4 }));
+  const m = join();
+  void m.run(never);
+  await pass(1000);
+  const lag = (await run(m.lag())).reduce((s, { lag }) => s + lag, 0);
+  expect(lag).toBe(12000 - 4);
+});
+
+test.each([50, 200])('memory does not grow with %i partitions', async (n) => {
+  const { send, join, pass } = await groupWorld(n);
+  await send(numbers(0, n), (partition) => ({ partition, value: 'x'.repeat(50_000) }));
+  let bytes = 0;
+  void join({
+    prefetchBytes: 200_000,
+    value: {
+      serialize: (v) => v,
+      deserialize: (b) => {
+        bytes += b.length;
+      },
+    },
+  }).run({ concurrency: 1 }, never);
+  await pass(3000);
+  expect(bytes).toBeLessThan(1_000_000);
+});
+
+test('a broker with 1,024 bytes of metadata: a leave repeats nothing', async () => {
+  const { send, join, pass, run, sleep, warnings } = await groupWorld(1, {
+    settings: { 'offset.metadata.max.bytes': '1024' },
+  });
+  await send(numbers(0, 30000), (at) => (at % 50 === 0 ? { key: 'slow' } : {}));
+  let count = 0;
+  const m = join();
+  void m.run(({ key }) => ++count && key && sleep(100));
+  await pass(8000);
+  await run(m.close());
+  void join().run(() => count++);
+  await pass(3000);
+  expect([count, warnings()]).toEqual([30000, []]);
+});
+
+test.each(['none', 'gzip'])(
+  'a quiet partition passes backlogs whose batches fill the buffer: %s',
+  async (compression) => {
+    const { client, join, pass, run, sleep, warnings } = await groupWorld(101);
+    const p = client.producer({ value: 'string', compression });
+    for (const _ of [0, 1])
+      for (const partition of numbers(0, 100))
+        await run(p.sendBatch(Array(500).fill({ topic: 't', partition, value: 'x'.repeat(500) })));
+    let n = 0;
+    let at;
+    void join({ value: 'bytes' }).run(({ partition }) => {
+      n++;
+      if (partition === 100) at ??= n;
+      return sleep(20);
+    });
+    await pass(2000);
+    await run(p.sendBatch(Array(2).fill({ topic: 't', partition: 100, value: 'x'.repeat(500) })));
+    n = 0;
+    while (at === undefined) await pass(500);
+    expect(at, `${warnings()}`).toBeLessThan(1000);
+  },
+);
+
+test('run warns if its buffer is too small for a batch of each partition', async () => {
+  const { send, join, pass, sleep, warnings } = await groupWorld(40);
+  for (const partition of numbers(0, 40))
+    await send(Array(100).fill('1'.repeat(100)), () => ({ partition }));
+  void join({ prefetchBytes: 88_000 }).run({ order: 'partition', concurrency: 64 }, () =>
+    sleep(1000),
+  );
+  await pass(60_000);
+  expect(warnings()).toEqual([expect.stringContaining('raise `prefetchBytes`')]);
 });

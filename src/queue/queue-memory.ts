@@ -23,7 +23,7 @@ const OVERDRAFT_SHARE = 1.1;
 const SMALL_SHARE = 1 / 64;
 const READ_AHEAD_SHARE = 0.2;
 /** For the fixed cost of queues. New ones are refused well before old ones find no place. */
-const FIXED_SHARE = { created: 0.5, led: 0.7 };
+const FIXED_SHARE = { created: 0.55, led: 0.7 };
 /** Idle partitions stay open within both of these. */
 const OPEN_SHARE = 1 / 32;
 const MAX_OPEN_BYTES = 8 * 1024 ** 2;

@@ -3,8 +3,8 @@ import { SharedTexts } from './shared-texts.ts';
 
 /** What the parts of a queue take of the heap, in bytes. */
 export const WEIGHTS = {
-  /** On every broker, with its metrics and its two topics. */
-  queue: 24_000,
+  /** On every broker, with its metrics and the metadata of its two topics. */
+  queue: 32_000,
   /** At the leader, also while it rests. */
   partition: 500,
   openPartition: 11_000,
@@ -13,7 +13,7 @@ export const WEIGHTS = {
   job: 225,
   fatalError: 500,
   drop: 100,
-  busyKey: 220,
+  busyKey: 260,
   /** The typed array of a key with two or more blocked records. */
   blockedList: 250,
   throttledKey: 330,

@@ -1,12 +1,17 @@
 import { type StateLoad, TOPIC } from './state-load.ts';
 
+const AT_A_TIME = 5;
+
 /** Creates queues on one topic until the cluster refuses. */
 export const emptyQueues: StateLoad = async ({ client, scaled }) => {
   const admin = client.admin();
   const wanted = scaled(10_000);
   let count = 0;
   try {
-    for (; count < wanted; count++) await admin.createQueue(`q${count}`, { topics: [TOPIC] });
+    for (; count < wanted; count += AT_A_TIME) {
+      const names = Array.from({ length: AT_A_TIME }, (_, n) => `q${count + n}`);
+      await Promise.all(names.map((name) => admin.createQueue(name, { topics: [TOPIC] })));
+    }
   } catch (error) {
     if (!/memory|at most \d+ queues/.test(`${error}`)) throw error;
   }

@@ -16,6 +16,7 @@ import type {
   KeyBacklog,
 } from '../../rpc/generated/varve/v1/admin.ts';
 import { largestBacklogs } from './key-backlogs.ts';
+import type { LedTopic } from './led-topics.ts';
 import { Limiter, type Wanted } from './limiter.ts';
 import type { LeadEvents, PartitionLead } from './partition-lead.ts';
 import { PartitionLeads } from './partition-leads.ts';
@@ -72,21 +73,17 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     return this.#workers.size > 0 && !controlsOf(this.queue).isPaused && !this.#isDraining;
   }
 
-  /** @param led the partitions of the queue that this broker leads */
-  follow(queue: QueueImage, led: ReadonlySet<Partition>): void {
+  follow(queue: QueueImage, topics: readonly LedTopic[]): void {
     const before = this.queue;
-    this.isMeasured = false;
     this.queue = queue;
     if (queue.lockMs !== before.lockMs && this.#checkTimer !== undefined) {
       this.#checkTimer.cancel();
       this.#checkLater();
     }
-    this.#leads.follow(led);
-    const { image } = this.#deps.replicas;
-    const counts = jobTopicsOf(queue).map(
-      (name) => topicByName(image, name)?.partitions.length ?? 0,
+    if (this.#leads.follow(topics)) this.isMeasured = false;
+    this.#hasOtherLeaders = topics.some(
+      ({ known, led }) => led.length < (known?.partitions.length ?? 0),
     );
-    this.#hasOtherLeaders = led.size < counts.reduce((a, b) => a + b);
     this.#followLimits(queue !== before);
     if (queue === before) return;
     for (const { reader } of this.#partitions.values()) reader.keys.follow();
@@ -103,7 +100,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   end(error: ApiError): void {
     this.#isEnded = true;
     for (const worker of this.#workers) worker.fail(error);
-    this.follow(this.queue, new Set());
+    this.follow(this.queue, []);
     this.#dueTimer?.timer.cancel();
     this.#checkTimer?.cancel();
     this.#memoryTimer?.cancel();
@@ -187,6 +184,10 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     if (!this.#isEnded) this.#limiter?.handOver(partition.running);
     for (const worker of this.#workers) worker.forget(partition);
     this.wake();
+  }
+
+  leadEnded(): void {
+    this.#leads.outdate();
   }
 
   recount(): void {

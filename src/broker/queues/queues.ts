@@ -1,13 +1,7 @@
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { unknownQueue } from '../../controller/queues/queues.ts';
 import { delay, nextTurn, withTimeout } from '../../env/abortable.ts';
-import {
-  isEventStore,
-  type MetadataImage,
-  type TopicImage,
-  topicByName,
-  topicState,
-} from '../../metadata/image.ts';
+import { isEventStore, type TopicImage, topicByName } from '../../metadata/image.ts';
 import {
   hasDeadLetters,
   holdsRetentionOf,
@@ -43,6 +37,7 @@ import type { Produce } from '../produce/produce.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { findLedStarts } from './led-starts.ts';
+import { LedTopics } from './led-topics.ts';
 import { LoadLine } from './load-line.ts';
 import { QueueCoordinator } from './queue-coordinator.ts';
 import type { QueueDeps } from './queue-deps.ts';
@@ -83,6 +78,7 @@ export class Queues implements TopicListener {
   readonly #dispatchers = new Map<string, Dispatcher>();
   /** By topic, the queues whose unfinished jobs retention must keep. */
   #holders = new Map<string, Dispatcher[]>();
+  readonly #topics: LedTopics;
   readonly #steady: SteadyClock;
   readonly #queueCount = (): number => this.#dispatchers.size;
   #workerCount = 0;
@@ -92,6 +88,7 @@ export class Queues implements TopicListener {
   constructor(deps: QueuesDeps) {
     const { replicas, controller, metrics } = deps;
     this.#deps = deps;
+    this.#topics = new LedTopics(deps);
     this.#steady = new SteadyClock(deps.clock.wallMs(), deps.clock.monotonicMs());
     this.coordinator = new QueueCoordinator({
       ...deps,
@@ -139,6 +136,7 @@ export class Queues implements TopicListener {
       this.#dispatchers.delete(name);
     }
     this.#holders = new Map();
+    this.#topics.outdate();
     for (const queue of image.queues.values()) {
       const { name } = queue;
       const dispatcher =
@@ -155,9 +153,12 @@ export class Queues implements TopicListener {
           { queue: name, topics: ended },
           'nobody may work on these jobs any more, so retention no longer waits for them',
         );
-      dispatcher.follow(queue, this.#ledOf(queue, image));
+      dispatcher.follow(
+        queue,
+        jobTopicsOf(queue).map((topic) => this.#topics.get(topic)),
+      );
       for (const topic of jobTopicsOf(queue)) {
-        const known = topicByName(image, topic);
+        const { known } = this.#topics.get(topic);
         if (known === undefined || !holdsRetentionOf(queue, known)) continue;
         if (!this.#holders.has(topic)) this.#holders.set(topic, []);
         this.#holders.get(topic)!.push(dispatcher);
@@ -291,20 +292,6 @@ export class Queues implements TopicListener {
     const dispatcher = this.#dispatchers.get(name);
     if (dispatcher === undefined) throw unknownQueue(name);
     return dispatcher;
-  }
-
-  #ledOf(queue: QueueImage, image: MetadataImage): Set<Partition> {
-    const { nodeId, replicas } = this.#deps;
-    const led = new Set<Partition>();
-    for (const topic of jobTopicsOf(queue)) {
-      const known = topicByName(image, topic);
-      if (known === undefined || topicState(known) === 'restoring') continue;
-      for (const [index, { leader }] of known.partitions.entries()) {
-        const partition = leader === nodeId ? replicas.partition(topic, index) : undefined;
-        if (partition?.isLed) led.add(partition);
-      }
-    }
-    return led;
   }
 
   async #recallCopies(queue: QueueImage, keyHashes: readonly number[]): Promise<number[]> {

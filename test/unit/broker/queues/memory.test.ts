@@ -123,12 +123,12 @@ test('idle partitions rest, count their backlog, and wake for a worker', async (
 test('queues that would not fit are refused, and with less memory they are named', async () => {
   const { run, admin, failure, restartWith, health, pass } = await smallWorld('2400KiB');
   const create = (name) => admin.createQueue(name, { topics: ['t'] });
-  for (const n of upTo(46)) await run(create(`q${n}`));
-  expect((await failure(create('more'))).message).toContain('too little memory for 48 queues');
+  for (const n of upTo(38)) await run(create(`q${n}`));
+  expect((await failure(create('more'))).message).toContain('too little memory for 40 queues');
   await restartWith('64KiB');
   await run(create('q'));
   expect(await health()).toContain('no memory for so many queues');
-  for (const n of upTo(8)) await run(admin.deleteQueue(`q${n}`));
+  for (const n of upTo(10)) await run(admin.deleteQueue(`q${n}`));
   await pass(1_000);
   expect(await health()).not.toContain('held up');
 });

@@ -84,13 +84,15 @@ export class PartitionMemory {
   charge(): void {
     if (this.#owner.signal.aborted) return;
     const { heap, offHeap } = this.#queue.budget;
-    const { heapBytes, stackBytes, blockedCount } = this.#jobs;
+    const { heapBytes, stackBytes, blockedCount, drops } = this.#jobs;
     heap.charge(this.#holders.jobs, heapBytes);
     heap.charge(this.#holders.stacks, stackBytes);
     offHeap.charge(this.#holders.jobs, blockedCount * BLOCKED_RECORD_BYTES);
     const blockable = Math.min(STEP_BYTES, this.#queue.roomIn(offHeap)) / BLOCKED_RECORD_BYTES;
-    // A partition that holds nothing may take one record, so it never depends on another.
-    this.#maxHeapBytes = Math.max(1, heapBytes + Math.min(STEP_BYTES, this.#queue.roomIn(heap)));
+    // A partition without jobs may take one record, so it never depends on another. Its drops end
+    // only when it reads on.
+    const leastBytes = drops.size * WEIGHTS.drop + 1;
+    this.#maxHeapBytes = Math.max(leastBytes, heapBytes + Math.min(STEP_BYTES, this.#queue.roomIn(heap)));
     this.#maxBlocked = Math.max(1, Math.min(MAX_BLOCKED, blockedCount + blockable));
     this.#hasPlenty = this.#queue.hasPlenty;
   }

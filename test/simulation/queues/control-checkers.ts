@@ -137,6 +137,8 @@ function* rateHolds({ deliveries, rules: { rate } }: QueueHistory): Iterable<str
 function* higherPriorityGoesFirst(history: QueueHistory): Iterable<string> {
   const { rules, jobs } = history;
   if (rules.priorities === undefined || rules.order === 'key' || rules.perKey) return;
+  // A partition that waits for memory holds up no lower priority.
+  if (history.hasTinyBudget) return;
   const locked = history.deliveries.filter(({ lockId, reclaims }) => lockId > 0 && !reclaims);
   const tenures = Map.groupBy(locked, tenureOf);
   const lower = locked.filter(({ isRedriven }) => isRedriven);

@@ -136,6 +136,7 @@ export class QueueHistory {
   readonly rules: QueueRules;
   /** The cluster's `metadata.version`. */
   readonly level: number;
+  readonly hasTinyBudget: boolean;
   /** By value. */
   readonly jobs = new Map<string, SentJob>();
   /** In the order in which brokers sent them. */
@@ -162,7 +163,8 @@ export class QueueHistory {
   readonly counts = new Map<string, number>();
   #steps = 0;
 
-  constructor(rules: QueueRules, level: number) {
+  constructor(rules: QueueRules, level: number, hasTinyBudget = false) {
+    this.hasTinyBudget = hasTinyBudget;
     this.rules = rules;
     this.level = level;
   }

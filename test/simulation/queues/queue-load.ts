@@ -102,6 +102,7 @@ export class QueueLoad implements ClusterLoad {
         }),
       },
       level,
+      'state.heap.bytes' in world.settings,
     );
     this.#has = (part) => world.scene.random.fork(`has ${part}`).chance(SHARES[part]);
     this.#workers = WORKER_HOSTS.map(

@@ -89,6 +89,15 @@ test('blocked records stay within the budget, and in order', async () => {
   expect(seen).toEqual(upTo(600).map((n) => `${n}#1`));
 });
 
+test('records that were dropped in advance do not stop a queue without memory', async () => {
+  const { work, send, pass, run, admin } = await smallWorld('1KiB');
+  await send(upTo(3));
+  await run(admin.dropJobs('q', { ids: ['t/0/1'] }));
+  const { seen } = work();
+  await pass(1_000);
+  expect(seen).toEqual(['0#1', '2#1']);
+});
+
 test('stack traces give way to jobs', async () => {
   const { work, send, pass, budget, counts } = await smallWorld('512KiB', { backoff: HOUR });
   work(({ value }) =>

@@ -92,7 +92,10 @@ export class PartitionMemory {
     // A partition without jobs may take one record, so it never depends on another. Its drops end
     // only when it reads on.
     const leastBytes = drops.size * WEIGHTS.drop + 1;
-    this.#maxHeapBytes = Math.max(leastBytes, heapBytes + Math.min(STEP_BYTES, this.#queue.roomIn(heap)));
+    this.#maxHeapBytes = Math.max(
+      leastBytes,
+      heapBytes + Math.min(STEP_BYTES, this.#queue.roomIn(heap)),
+    );
     this.#maxBlocked = Math.max(1, Math.min(MAX_BLOCKED, blockedCount + blockable));
     this.#hasPlenty = this.#queue.hasPlenty;
   }

@@ -8,6 +8,7 @@ import type { Violation } from '../checkers/all.ts';
 import { VOTERS } from './cluster-plan.ts';
 import type { ClusterWorld } from './cluster-world.ts';
 import { LastingFaults } from './lasting-faults.ts';
+import { hasTinyBudget } from './tiny-budgets.ts';
 
 const BLOCKED_MS = 30_000;
 /** Longer than a node that has failed again and again is held back. */
@@ -51,8 +52,7 @@ export class HealthChecks {
   /** Once all has healed and damping has ended, health names no fault. */
   async expectNoProblem(): Promise<void> {
     const endMs = this.#world.nowMs + DAMPING_MS;
-    const isTiny = 'state.heap.bytes' in this.#world.settings;
-    const expected = isTiny ? [...OF_USERS, 'memory-low'] : OF_USERS;
+    const expected = hasTinyBudget(this.#world) ? [...OF_USERS, 'memory-low'] : OF_USERS;
     for (;;) {
       const left = (await this.#check())?.filter(({ kind }) => !expected.includes(kind));
       if (left?.length === 0) return;

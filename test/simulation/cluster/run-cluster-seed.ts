@@ -13,6 +13,7 @@ import { ClusterWorld, type Print, textOf } from './cluster-world.ts';
 import { compareReplicas } from './compare-replicas.ts';
 import { HealthChecks } from './health-checks.ts';
 import { dependingOn, FREE_BYTES } from './sick-nodes.ts';
+import { hasTinyBudget } from './tiny-budgets.ts';
 
 export interface ClusterResult {
   readonly seed: number;
@@ -34,6 +35,8 @@ const LEAST = { acknowledged: 150, operations: 500, faults: 20 };
 const HEALING_MS = 30_000;
 /** And within so long everybody who waits is answered. */
 const FINISHING_MS = 180_000;
+/** With a tiny budget, a partition runs one job at a time, and waits out each of its retries. */
+const finishingMs = (world: ClusterWorld): number => (hasTinyBudget(world) ? 4 : 1) * FINISHING_MS;
 /** Then everybody has heard of everything. */
 const CALM_MS = 1_000;
 /** One of this many seeds ends with lasting faults, which take a minute of virtual time. */
@@ -148,7 +151,7 @@ async function play(
   await degradeOne(plan, world);
   await within(
     world,
-    FINISHING_MS,
+    finishingMs(world),
     () => ['too little is done', ...load.lacking].join(', '),
     () =>
       // Only an error ends a load so early.
@@ -160,7 +163,7 @@ async function play(
   world.endLoad();
   await within(
     world,
-    FINISHING_MS,
+    finishingMs(world),
     () => `not everybody was answered: ${load.busy.join(', ')}`,
     () => isFinished,
   );
@@ -174,7 +177,7 @@ async function play(
   reading.catch(() => {});
   await within(
     world,
-    FINISHING_MS,
+    finishingMs(world),
     () => `not everything can be read: ${load.busy.join(', ')}`,
     () => isRead,
   );

@@ -12,3 +12,6 @@ export function withTinyBudgets(plan: ClusterPlan): ClusterPlan {
   };
   return { ...plan, shape: { ...plan.shape, settings } };
 }
+
+export const hasTinyBudget = ({ settings }: Pick<ClusterPlan['shape'], 'settings'>): boolean =>
+  'state.heap.bytes' in settings;

@@ -10,6 +10,7 @@ import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { ReplicaCheck } from '../cluster/compare-replicas.ts';
+import { hasTinyBudget } from '../cluster/tiny-budgets.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import { BrokerWatch } from './broker-watch.ts';
 import { changeLeader } from './handover.ts';
@@ -102,7 +103,7 @@ export class QueueLoad implements ClusterLoad {
         }),
       },
       level,
-      'state.heap.bytes' in world.settings,
+      hasTinyBudget(world),
     );
     this.#has = (part) => world.scene.random.fork(`has ${part}`).chance(SHARES[part]);
     this.#workers = WORKER_HOSTS.map(

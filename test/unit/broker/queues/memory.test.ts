@@ -60,11 +60,13 @@ test('a queue goes on by itself when another holder frees memory', async () => {
   budget().heap.charge(other, 1e6);
   const { seen } = work(later);
   await send(upTo(500));
-  await pass(1_000);
-  expect(seen.length).toBeLessThan(200);
+  // Between two heartbeats of the worker, which also wake the queue.
+  await pass(7_150);
+  const before = seen.length;
+  expect(before).toBeLessThan(200);
   budget().heap.release(other);
-  await pass(500);
-  expect(seen).toHaveLength(500);
+  await pass(270);
+  expect(seen.length).toBeGreaterThan(before);
 });
 
 test('`perKey` stops reading ahead with enough ready keys, which is no problem', async () => {

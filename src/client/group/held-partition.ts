@@ -167,8 +167,6 @@ export class HeldPartition extends PartitionReader {
 
   /** Queues a record again for another attempt. False if a pause or a move has taken it back. */
   suspend(work: Work): boolean {
-    // The next attempt marks it anew. If there is none, the mark must not hold the partition.
-    this.#begun.delete(work.offsets[0]!);
     return !this.isPaused && this.#requeue(work);
   }
 
@@ -241,6 +239,11 @@ export class HeldPartition extends PartitionReader {
   /** No commit passes the record until `approve`. */
   begin(offset: number): void {
     this.#begun.add(offset);
+  }
+
+  /** The handler that called `begin` has failed, so nothing would end the mark. */
+  cancelBegin(offset: number): void {
+    this.#begun.delete(offset);
   }
 
   /**

@@ -11,6 +11,8 @@ import { CallContext, type HandlerCall } from './handler-call.ts';
 import type { RunSettings } from './run-options.ts';
 
 const SLOW_HANDLER_MS = 60_000;
+/** The backoffs before it add up to about a minute. */
+const ATTEMPTS_UNTIL_WARNING = 11;
 
 /** What becomes of a record after a call. An unfinished one is read again. */
 export type Outcome = 'finished' | 'retry' | 'unfinished';
@@ -31,7 +33,7 @@ export class HandlerPool {
   readonly #settings: RunSettings;
   readonly #handler: Handler<AnyRecord>;
   readonly #deps: HandlerPoolDeps;
-  readonly #mayWarn: () => boolean;
+  readonly #mayWarn: (key?: string) => boolean;
 
   constructor(settings: RunSettings, handler: Handler<AnyRecord>, deps: HandlerPoolDeps) {
     this.#settings = settings;
@@ -47,7 +49,6 @@ export class HandlerPool {
   /** Never rejects. */
   async run(call: HandlerCall): Promise<void> {
     call.slot = this.running.add(call);
-    call.job.attempts++;
     const stopTimer = this.#limitTime(call);
     let outcome: Outcome;
     try {
@@ -99,14 +100,21 @@ export class HandlerPool {
     error: unknown,
   ): Promise<Outcome> {
     const { record, job } = call;
+    const attempt = (job.partition.failedAttempts.get(job.offset) ?? 0) + 1;
+    job.partition.failedAttempts.set(job.offset, attempt);
     try {
-      const choice = await runInScope(call, () =>
-        onError(error, record, { attempt: job.attempts }),
-      );
+      const choice = await runInScope(call, () => onError(error, record, { attempt }));
       if (choice !== 'retry' && choice !== 'skip') return this.#fail(call, error);
+      call.held.cancelBegin(job.offset);
       // Meanwhile the partition may have gone to another member.
       if (call.isGivenUp) return 'unfinished';
-      return choice === 'skip' ? 'finished' : 'retry';
+      if (choice === 'skip') return 'finished';
+      if (attempt >= ATTEMPTS_UNTIL_WARNING && this.#mayWarn('retry'))
+        this.#deps.logger.warn(
+          { err: error, group: this.#deps.group, ...placeOfRecord(record), attempt },
+          'a record is retried again and again, and later records may wait for it',
+        );
+      return 'retry';
     } catch (thrown) {
       return this.#fail(call, thrown);
     }

@@ -32,7 +32,7 @@ export class JobScheduler {
     }
   }
 
-  /** The job may have been recalled while it waited. */
+  /** Needs a free handler. The job may have been recalled while it waited. */
   next(): Job | undefined {
     const inTurn = this.#wasHot || this.#hot.size === 0 ? this.#nextInTurn() : undefined;
     const job = inTurn ?? this.#hot.shift();
@@ -42,6 +42,11 @@ export class JobScheduler {
 
   #nextInTurn(): Job | undefined {
     for (let jobs = this.#turns.shift(); jobs !== undefined; jobs = this.#turns.shift()) {
+      // Slow handlers would collect every slot. As one is free, some partition is below its share.
+      if (jobs.runningCount * (this.#turns.size + 1) >= this.#concurrency) {
+        this.#turns.push(jobs);
+        continue;
+      }
       jobs.isQueued = false;
       const job = jobs.ready.shift();
       if (jobs.ready.size > 0) this.#enqueue(jobs);

@@ -25,7 +25,6 @@ export class Job {
   record: AnyRecord | Unreadable | undefined;
   /** Its bytes lie in `PartitionJobs.viewed`. */
   isView = false;
-  attempts = 0;
   retryTimer: Timer | undefined;
   chain: KeyChain | undefined;
   nextOfKey: Job | undefined;
@@ -56,6 +55,8 @@ export class PartitionJobs {
   ready: Fifo<Job> = new Fifo();
   /** Ready jobs of a pipeline that wait for space for their results. */
   postponed: Job[] = [];
+  /** Failed attempts by offset. They outlive the jobs, so that a pause does not reset them. */
+  readonly failedAttempts: Map<number, number> = new Map();
   /** The read error that follows the jobs. */
   failure: Failure | undefined;
   /** The one fetched buffer that waiting jobs may keep in memory, and how many do. */

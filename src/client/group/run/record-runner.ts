@@ -159,17 +159,20 @@ export class RecordRunner implements View {
 
   #ended(call: HandlerCall, outcome: Outcome): void {
     const { job, held } = call;
+    const { failedAttempts } = job.partition;
     const { timers, random } = this.#deps.env;
     this.#pacer.handlerEnded();
     // Recalled jobs leave first, or this one would be taken for one of them.
     this.onChange();
     if (outcome === 'retry' && this.#driver.state.suspendWork(call)) {
       this.#queue.suspend(job);
-      job.retryTimer = timers.after(backoffMs(RETRY_BACKOFF, job.attempts - 1, random), () => {
+      const retry = failedAttempts.get(job.offset)! - 1;
+      job.retryTimer = timers.after(backoffMs(RETRY_BACKOFF, retry, random), () => {
         this.#queue.setReady(job);
         this.#wake();
       });
     } else {
+      if (outcome === 'finished') failedAttempts.delete(job.offset);
       this.#driver.state.endWork(call, outcome === 'finished');
       this.#queue.remove(job);
       // The member may wait for this work to give up the partition.

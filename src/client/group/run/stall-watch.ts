@@ -17,7 +17,7 @@ export class StallWatch {
   readonly #addedCounts = new WeakMap<PartitionJobs, number>();
   /** For how long each read error has waited. */
   readonly #failedTicks = new WeakMap<Failure, number>();
-  #starvedTicks = 0;
+  #fullTicks = 0;
 
   constructor(fetcher: Fetcher, logger: Logger, group: string) {
     this.#fetcher = fetcher;
@@ -28,18 +28,18 @@ export class StallWatch {
   /** Drops the buffers of those that have read nothing since the last tick. They fetch again later. */
   tick(partitions: Iterable<PartitionJobs>, hasFreeHandler: boolean): void {
     const fetcher = this.#fetcher;
-    const isStarved = hasFreeHandler && fetcher.isFull;
+    const { isFull } = fetcher;
     for (const jobs of partitions) {
       const { held, addedCount } = jobs;
       const isStalled = held.isBlocked && this.#addedCounts.get(jobs) === addedCount;
-      if (isStarved && isStalled) fetcher.stop(held);
+      if (isFull && hasFreeHandler && isStalled) fetcher.stop(held);
       this.#addedCounts.set(jobs, addedCount);
       if (jobs.failure !== undefined) this.#watchFailure(jobs.failure);
     }
-    if (isStarved && ++this.#starvedTicks === TICKS_UNTIL_WARNING)
+    if (isFull && ++this.#fullTicks === TICKS_UNTIL_WARNING)
       this.#logger.warn(
         { group: this.#group },
-        'the buffer cannot hold a batch of each partition, so handlers idle or batches are fetched again; raise `prefetchBytes`',
+        'the buffer cannot hold a batch of each partition, so some wait for others or are fetched again; raise `prefetchBytes`',
       );
   }
 

@@ -14,7 +14,7 @@ async function withKeys(keys: string, partitionCount = 1) {
 }
 
 test('a retry keeps its key, frees its slot, and backs off up to 30 s', async () => {
-  const { join, pass, elapsedMs, offsets } = await withKeys('aab');
+  const { join, pass, elapsedMs, offsets, warnings } = await withKeys('aab');
   const [begun, times, attempts] = [[], [], []];
   const onError = async (error, { offset }, { attempt }) => {
     attempts.push([error, offset, attempt]);
@@ -31,6 +31,7 @@ test('a retry keeps its key, frees its slot, and backs off up to 30 s', async ()
   expect(times[1] - times[0]).toSatisfy((ms) => ms >= 50 && ms < 110);
   expect(times[11] - times[10]).toSatisfy((ms) => ms >= 15_000 && ms < 30_100);
   expect(await offsets()).toEqual([3]);
+  expect(warnings()).toEqual([expect.stringContaining('retried again and again')]);
 });
 
 test.each([
@@ -228,4 +229,20 @@ test('a retry that never ends does not hide a later read error', async () => {
     undefined,
     [expect.stringContaining('offset 1 of t-0 cannot be read')],
   ]);
+});
+
+test('attempts count through pauses, and a skip passes a record that was begun', async () => {
+  const { join, pass, sleep, offsets } = await withKeys('a');
+  const member = join();
+  const onError = (_error, _record, { attempt }) => {
+    member.pause([T0]);
+    void sleep(500).then(() => member.resume([T0]));
+    return attempt < 3 ? 'retry' : 'skip';
+  };
+  void member.run({ onError }, (record) => {
+    member.begin(record);
+    throw BROKEN;
+  });
+  await pass(5_000);
+  expect(await offsets()).toEqual([1]);
 });

@@ -331,3 +331,14 @@ test('run warns if its buffer is too small for a batch of each partition', async
   await pass(60_000);
   expect(warnings()).toEqual([expect.stringContaining('raise `prefetchBytes`')]);
 });
+
+test('a partition whose handlers all hang leaves the other backlogs their slots', async () => {
+  const { send, join, pass, sleep } = await groupWorld(4);
+  await send(numbers(0, 2_000), (at) => ({ partition: at % 4 }));
+  let finished = 0;
+  void join().run(({ partition }) =>
+    partition === 1 ? never() : sleep(20).then(() => finished++),
+  );
+  await pass(10_000);
+  expect(finished).toBe(1_500);
+});

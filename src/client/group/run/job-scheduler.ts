@@ -43,7 +43,8 @@ export class JobScheduler {
   #nextInTurn(): Job | undefined {
     for (let jobs = this.#turns.shift(); jobs !== undefined; jobs = this.#turns.shift()) {
       // Slow handlers would collect every slot. As one is free, some partition is below its share.
-      if (jobs.runningCount * (this.#turns.size + 1) >= this.#concurrency) {
+      // One handler does not count, or a hot key would slow its partition, and so its own supply.
+      if ((jobs.runningCount - 1) * (this.#turns.size + 1) >= this.#concurrency) {
         this.#turns.push(jobs);
         continue;
       }

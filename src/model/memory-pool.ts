@@ -51,7 +51,7 @@ export class MemoryPool<Holder> {
   /** The bytes of each owner directly below this one. */
   bytesBelow(owner: MemoryOwner): Map<string, number> {
     const children = this.#accountOf(owner)?.children.values();
-    return new Map(children?.map(({ name, bytes }) => [name, bytes]));
+    return new Map(Array.from(children ?? [], ({ name, bytes }) => [name, bytes]));
   }
 
   /** Undefined if it has no reservation. */

@@ -197,8 +197,9 @@ test('a member that is stopped leaves its group, and one whose reader has gone c
   const stdout = new Captured();
   const controller = new AbortController();
   const running = run(args, { stdout, signal: controller.signal });
-  await stdout.until('zero');
-  await stdout.until('\n\0\n');
+  // The partitions take turns, so any record may be the last.
+  const allBytes = 'zero\none\n\n'.length + binary.length + 1;
+  await expect.poll(() => Buffer.concat(stdout.chunks).length, { timeout: 30_000 }).toBe(allBytes);
   controller.abort(new Interrupted('SIGINT'));
   expect((await running).code).toBe(130);
   const { state, partitions } = await client.admin().describeGroup('leaving');

@@ -8,9 +8,9 @@ export const WEIGHTS = {
   /** At the leader, also while it rests. */
   partition: 500,
   openPartition: 11_000,
-  /** However few jobs it has. */
-  chunk: 3_000,
-  job: 225,
+  /** Without its jobs. */
+  chunk: 120,
+  job: 236,
   fatalError: 500,
   drop: 100,
   busyKey: 260,

@@ -183,6 +183,19 @@ test('such a queue can be deleted', async () => {
   expect(await health()).toBe('');
 });
 
+test('ordered jobs whose successors lie far apart stay within the budget', async () => {
+  const { work, send, pass, budget, counts } = await smallWorld('256KiB', { order: 'key' });
+  for (const key of upTo(40)) await send([0], { key: `${key}` });
+  for (const key of upTo(40)) await send(Array(256).fill(1), { key: `${key}` });
+  const first = Promise.withResolvers<void>();
+  work((job) => (job.value ? later(job) : first.promise), { concurrency: 100 });
+  await pass(1_000);
+  first.resolve();
+  await pass(1_000);
+  expect((await counts()).retrying).toBe(40);
+  expect(budget().heap.heldBytes()).toBeLessThan(256 * 1024);
+});
+
 test('the jobs of one key share their reads', async () => {
   const { work, send, pass } = await queueWorld({ perKey: {} });
   await send(upTo(2_000), { key: 'a' });

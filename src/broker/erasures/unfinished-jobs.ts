@@ -97,11 +97,12 @@ export class JobSearch {
   async #searchStore({ store, partition: index, key, page }: KeyEvents): Promise<void> {
     const { queues, timers } = this.#deps;
     const place = { queue: this.#queue.name, topic: store.name, partition: index };
-    this.#hasSourceJobs ||= queues.partitionAt(place).mayHaveSourceJobs(keyHashOf(key));
-    for (let from = queues.partitionAt(place).jobs.startOffset; !this.#signal.aborted; ) {
+    const partition = queues.viewAt(place);
+    this.#hasSourceJobs ||= partition.mayHaveSourceJobs(keyHashOf(key));
+    for (let from = partition.jobs.startOffset; !this.#signal.aborted; ) {
       const offsets = await page(from);
       if (offsets.length === 0) return;
-      await this.#classify(queues.partitionAt(place), offsets);
+      await this.#classify(queues.viewAt(place), offsets);
       from = offsets.at(-1)! + 1;
       await nextTurn(timers);
     }
@@ -193,7 +194,7 @@ export async function findKeyJobs(
       .map(({ topic, offset }): KeyJob => ({ topic, offset, state: 'dead' }));
     return { jobs, next: Math.min(next, end), hasMore: next < end };
   }
-  const partition = queues.partitionAt(place);
+  const partition = queues.viewAt(place);
   // A deposed leader would not know the newest redrives.
   if (!(await partition.source.isConfirmedLeader()))
     throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);

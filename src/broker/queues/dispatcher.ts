@@ -138,6 +138,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
 
   /** See `ErasureGate.recall`. Jobs of any key may run in a partition that is still loading. */
   recall({ topicPartition }: Partition, keyHashes: readonly number[]): readonly number[] {
+    if (this.leadAt(topicPartition)?.isResting) return [];
     return this.find(topicPartition)?.gate.recall(keyHashes) ?? keyHashes;
   }
 

@@ -132,6 +132,16 @@ export class PartitionLead implements Subscription, Loader {
     return this.#open?.partition;
   }
 
+  /** Only for reading. A resting partition gives a snapshot, and rests on. */
+  view(): QueuePartition | undefined {
+    if (!this.isResting) return this.#open?.partition;
+    const closing = new AbortController();
+    const partition = this.#build(this.#saved!, closing);
+    closing.abort();
+    this.#saved!.rest();
+    return partition;
+  }
+
   /** Closes the partition if it has nothing to do. */
   rest(): void {
     if (!this.#open?.partition.isIdle || !this.#mayRest) return;
@@ -246,6 +256,14 @@ export class PartitionLead implements Subscription, Loader {
       this.#open = undefined;
       events.closed(partition);
     };
+    const partition = this.#build(saved, closing);
+    this.#open = { partition, close };
+    this.#oldest = undefined;
+    events.opened(partition);
+  }
+
+  #build(saved: SavedJobs, closing: AbortController): QueuePartition {
+    const events = this.#events;
     const owner: PartitionOwner = {
       get queue() {
         return events.queue;
@@ -260,10 +278,7 @@ export class PartitionLead implements Subscription, Loader {
           if (!closing.signal.aborted) this.#failed(error);
         }),
     };
-    const partition = new QueuePartition(this.#partition, saved, owner, this.#deps);
-    this.#open = { partition, close };
-    this.#oldest = undefined;
-    events.opened(partition);
+    return new QueuePartition(this.#partition, saved, owner, this.#deps);
   }
 
   /** A bug costs this partition its locks, and not the node. */

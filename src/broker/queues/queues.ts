@@ -240,6 +240,11 @@ export class Queues implements TopicListener {
         );
   }
 
+  /** Like `partitionAt`, but only for reading, so it ends no rest. */
+  viewAt(place: JobPartition): QueuePartition {
+    return this.#dispatcherOf(place.queue).leadAt(place)?.view() ?? this.partitionAt(place);
+  }
+
   /** See `QueueDeps.nowMs`. After a jump, one of the steady clock's two times is the old one. */
   nowMs(): number {
     if (this.#deps.clock.test) return this.#deps.clock.test.runningMs();

@@ -4,10 +4,9 @@ import { JOB_DETAILS_LEVEL } from '../../model/features.ts';
 import type { JobPartition, JobService } from '../../rpc/generated/varve/v1/job.ts';
 import { listJobs } from '../queues/job-list.ts';
 import { dropJobs, retryJobs } from '../queues/job-steering.ts';
-import type { QueuePartition } from '../queues/queue-partition.ts';
 import { toWorkOn } from './queues.ts';
 import { onGroup } from './rights.ts';
-import type { Context, UseCaseTable } from './use-case.ts';
+import type { UseCaseTable } from './use-case.ts';
 
 /**
  * The use cases of unfinished jobs; `job.proto` documents them. Whoever may work on a queue sees
@@ -18,16 +17,16 @@ export type JobUseCases = JobService;
 const needs = ({ place }: { readonly place?: JobPartition | undefined }) =>
   toWorkOn(place?.queue ?? '');
 
-function partitionAt({ queues }: Context, place: JobPartition | undefined): QueuePartition {
+function placeOf({ place }: { readonly place?: JobPartition | undefined }): JobPartition {
   if (place === undefined) throw new ApiError(Errors.INVALID_REQUEST, 'name a place');
-  return queues.partitionAt(place);
+  return place;
 }
 
 export const jobUseCases: UseCaseTable<JobUseCases> = {
   listJobs: {
     needs,
     async run(context, request) {
-      const partition = partitionAt(context, request.place);
+      const partition = context.queues.viewAt(placeOf(request));
       const { queues } = context;
       return await listJobs(
         partition,
@@ -40,14 +39,15 @@ export const jobUseCases: UseCaseTable<JobUseCases> = {
   retryJobs: {
     needs,
     changes: ({ place, offsets, all }) => [{ ...place, offsets: offsets.join(), all }],
-    run: async (context, request) => await retryJobs(partitionAt(context, request.place), request),
+    run: async (context, request) =>
+      await retryJobs(context.queues.partitionAt(placeOf(request)), request),
   },
   dropJobs: {
     needs,
     changes: ({ place, offsets }) => [{ ...place, offsets: offsets.join() }],
     async run(context, request) {
       requireFeature(context.metadata.image, JOB_DETAILS_LEVEL, 'dropping jobs needs');
-      return await dropJobs(partitionAt(context, request.place), request);
+      return await dropJobs(context.queues.partitionAt(placeOf(request)), request);
     },
   },
   listWorkers: {

@@ -196,6 +196,27 @@ test('ordered jobs whose successors lie far apart stay within the budget', async
   expect(budget().heap.heldBytes()).toBeLessThan(256 * 1024);
 });
 
+test('lists and erasures see the jobs of resting partitions, and open none', async () => {
+  const { run, admin, client, pass, failure, budget } = await smallWorld('256KiB');
+  await run(admin.createEventStore('s'));
+  await run(admin.createQueue('r', { topics: ['s'] }));
+  await pass(500);
+  const store = client.eventStore('s', { value: 'json' });
+  await run(store.append('a', [1, 2], { expected: 'any' }));
+  expect((await run(admin.listJobs('r'))).jobs).toHaveLength(2);
+  const { message } = await failure(store.erase('a', { ifFinished: true }));
+  expect(message).toContain('2 waiting in queue r');
+  await run(store.erase('a'));
+  expect(budget().heap.heldBytes('open-queues')).toBe(0);
+  const seen = [];
+  client
+    .queue('r')
+    .run(({ offset }) => void seen.push(offset))
+    .catch(() => {});
+  await pass(1_000);
+  expect(seen).toEqual([2]);
+});
+
 test('the jobs of one key share their reads', async () => {
   const { work, send, pass } = await queueWorld({ perKey: {} });
   await send(upTo(2_000), { key: 'a' });

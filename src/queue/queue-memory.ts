@@ -18,7 +18,7 @@ const NEW_JOBS: Threshold = { share: 0.9, times: 10 };
 const STORED_JOBS: Threshold = { share: 0.95, times: 20 };
 /** All queues have equal parts of this share, however full the node is. */
 const RESERVE_SHARE = 0.05;
-/** A small partition may exceed the budget up to this share, so that a healthy queue goes on. */
+/** A small queue may exceed the budget up to this share, so that a healthy one goes on. */
 const OVERDRAFT_SHARE = 1.1;
 const SMALL_SHARE = 1 / 64;
 const READ_AHEAD_SHARE = 0.2;
@@ -85,8 +85,10 @@ export class QueueMemory {
     const own = heldBy(this.#name);
     if (bytes <= roomBelow(STORED_JOBS, heap, own)) return true;
     if (heldBy() + bytes <= Math.max(MIN_BYTES, RESERVE_SHARE * heap.limitBytes)) return true;
-    const smallBytes = own === 0 ? SMALL_SHARE * heap.limitBytes : this.#reserveIn(heap) - own;
-    return bytes <= smallBytes && heap.heldBytes() + bytes <= OVERDRAFT_SHARE * heap.limitBytes;
+    // Its open partitions do not count, or those that keep a job would shut out the others.
+    const allJobBytes = heap.heldBytes(StateKind.jobs, this.#name) + jobBytes;
+    const isSmall = allJobBytes <= this.#reserveIn(heap) + SMALL_SHARE * heap.limitBytes;
+    return isSmall && heap.heldBytes() + bytes <= OVERDRAFT_SHARE * heap.limitBytes;
   }
 
   /** Whether the node can keep one more partition, if only at rest. */

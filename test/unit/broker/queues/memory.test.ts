@@ -217,6 +217,17 @@ test('lists and erasures see the jobs of resting partitions, and open none', asy
   expect(seen).toEqual([2]);
 });
 
+test('on a full node, all partitions of a small queue go on', async () => {
+  const { work, send, pass, budget } = await smallWorld('2MiB', {}, 16);
+  await pass(1_000);
+  const { heap } = budget();
+  heap.charge({ kind: 'jobs', name: 'other' }, 0.96 * heap.limitBytes - heap.heldBytes());
+  const { seen } = work(later, { concurrency: 100 });
+  for (const partition of upTo(16)) await send([partition], { partition });
+  await pass(2_000);
+  expect(seen).toHaveLength(16);
+});
+
 test('the jobs of one key share their reads', async () => {
   const { work, send, pass } = await queueWorld({ perKey: {} });
   await send(upTo(2_000), { key: 'a' });

@@ -35,6 +35,8 @@ const WAKE_UPS_PER_CHECK = 16;
 const isEmpty = ({ waiting, running, retrying, dying, obstacle }: Description): boolean =>
   waiting + running + retrying + dying === 0 && obstacle === '';
 
+const needsScan = ({ jobs }: QueuePartition): boolean => jobs.scanOffset !== undefined;
+
 /**
  * One queue on one broker. It hands the jobs of its partitions to its workers, both round-robin.
  */
@@ -174,7 +176,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     partition.reader.keys.follow();
     this.#partitions.set(partitionName(partition.source.topicPartition), partition);
     this.#rings = undefined;
-    this.#isScanning ||= partition.reader.mayScan;
+    this.#isScanning ||= needsScan(partition);
     this.#limiter?.tellAgain();
     this.wake();
   }
@@ -200,7 +202,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   }
 
   awaitMemory(): void {
-    if (this.#isEnded || !this.wantsJobs) return;
+    if (this.#isEnded || !(this.wantsJobs || this.#isScanning)) return;
     this.#memoryTimer ??= this.#deps.timers.after(MEMORY_POLL_MS, () => {
       this.#memoryTimer = undefined;
       if (!this.#deps.memory.mayOpen(0)) this.#leads.rest();
@@ -406,7 +408,8 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   /** Claims, lists and drops need the blocked records, also while no job is handed out. */
   #scan(): void {
     const partition = this.#partitions.values().find(({ reader }) => reader.mayScan);
-    this.#isScanning = partition !== undefined;
+    this.#isScanning = this.#partitions.values().some(needsScan);
+    if (this.#isScanning && partition === undefined) this.awaitMemory();
     partition?.reader.scan();
   }
 

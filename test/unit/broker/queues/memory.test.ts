@@ -228,6 +228,26 @@ test('on a full node, all partitions of a small queue go on', async () => {
   expect(seen).toHaveLength(16);
 });
 
+test('the search for blocked records goes on without workers when memory is free', async () => {
+  const { work, send, pass, run, admin, cluster, budget } = await smallWorld('8MiB', {
+    order: 'key',
+  });
+  const blocked = async () => (await run(admin.describeQueue('q'))).blocked;
+  for (const _ of upTo(20)) await send(Array(1_000).fill('x'.repeat(100)), { key: 'a' });
+  const { queue } = work(later);
+  await pass(2_000);
+  await run(queue.close());
+  await cluster.killNode(1);
+  await run(cluster.servers.start(1));
+  const other = { kind: 'jobs', name: 'other' };
+  budget().offHeap.charge(other, budget().offHeap.limitBytes);
+  await pass(3_000);
+  expect(await blocked()).toBeLessThan(19_999);
+  budget().offHeap.release(other);
+  await pass(1_000);
+  expect(await blocked()).toBe(19_999);
+});
+
 test('the jobs of one key share their reads', async () => {
   const { work, send, pass } = await queueWorld({ perKey: {} });
   await send(upTo(2_000), { key: 'a' });

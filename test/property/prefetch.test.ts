@@ -29,34 +29,38 @@ const steps = fc.array(
   { maxLength: 60, size: 'max' },
 );
 
-test('a broker may send whenever the reader has taken all of its stream, and no byte of the budget is lost', () => {
+test('every broker may send once the reader has taken all, and none gets credit for a full buffer', () => {
   fc.assert(
     fc.property(fc.constantFrom(1, 200, 10_000, 16_000_000), steps, (totalBytes, drawn) => {
       const budget = new PrefetchBudget(totalBytes);
       const streams = [open(budget)];
+      const unreadBytes = () => streams.flatMap(({ unread }) => unread).reduce((a, b) => a + b, 0);
       for (const { kind, at, bytes } of drawn) {
         const stream = streams[at % streams.length];
         const { connection, unread } = stream;
+        const before = streams.map(({ credit }) => credit);
         if (kind === 'open') streams.push(open(budget));
-        if (kind === 'read' && unread.length > 0) connection.release(unread.shift());
+        if (kind === 'read') unread.shift();
         if (kind === 'send' && stream.isOpen && stream.credit > 0) {
           stream.credit -= bytes;
           unread.push(bytes);
+          budget.withhold(unreadBytes());
           connection.onMessage({ partitions: [{ records: [{ length: bytes }] }] });
         }
         if (kind === 'close') {
           stream.isOpen = false;
           connection.close();
         }
-        for (const each of streams) {
-          if (each.isOpen && each.unread.length === 0) expect(each.credit).toBeGreaterThan(0);
+        budget.withhold(unreadBytes());
+        budget.grantAll();
+        const live = streams.filter(({ isOpen }) => isOpen);
+        const share = Math.ceil(totalBytes / live.length);
+        if (unreadBytes() === 0) for (const { credit } of live) expect(credit).toBeGreaterThan(0);
+        if (streams.some(({ credit }, each) => credit > (before[each] ?? 0))) {
+          const granted = live.reduce((sum, { credit }) => sum + Math.min(credit, share), 0);
+          expect(granted + unreadBytes()).toBeLessThanOrEqual(share * live.length);
         }
       }
-      for (const { connection, unread } of streams) {
-        connection.close();
-        for (const bytes of unread) connection.release(bytes);
-      }
-      expect(budget.freeBytes).toBe(totalBytes);
     }),
     { numRuns: 500 },
   );

@@ -1,27 +1,29 @@
-/** A stream that is granted bytes. */
+/** A stream on which a broker sends records. */
 export interface PrefetchMember {
-  /** Grants the stream more credit, if the budget allows. */
-  grant(): void;
+  /** Bytes that the broker may still send; below zero after a large batch. */
+  readonly creditBytes: number;
+  grant(bytes: number): void;
 }
 
-/** The credit that the streams of a consumer share. */
+/** The smallest grant, so that not every batch is followed by one. */
+const LEAST_GRANT_BYTES = 1024 * 1024;
+
+/**
+ * The credit that the streams of a consumer share. It returns as records arrive, or slow partitions
+ * would use it up. Only a buffer above its limit withholds some. Pure.
+ */
 export class PrefetchBudget {
   totalBytes: number;
   readonly #members = new Set<PrefetchMember>();
-  #usedBytes = 0;
+  #withheldBytes = 0;
 
   constructor(totalBytes: number) {
     this.totalBytes = totalBytes;
   }
 
-  /** May be below zero: brokers send whole batches. */
-  get freeBytes(): number {
-    return this.totalBytes - this.#usedBytes;
-  }
-
-  /** The share of one stream: all get the same. */
-  get shareBytes(): number {
-    return Math.ceil(this.totalBytes / Math.max(1, this.#members.size));
+  /** So much is withheld that a stream may get no credit. */
+  get isExhausted(): boolean {
+    return 2 * this.#withheldBytes >= this.#shareBytes;
   }
 
   join(member: PrefetchMember): void {
@@ -32,17 +34,31 @@ export class PrefetchBudget {
     this.#members.delete(member);
   }
 
-  take(bytes: number): void {
-    this.#usedBytes += bytes;
+  /** Sets how much the buffer has beyond its limit. */
+  withhold(bytes: number): void {
+    const before = this.#withheldBytes;
+    this.#withheldBytes = Math.max(0, bytes);
+    if (this.#withheldBytes < before) this.grantAll();
   }
 
-  /** Bytes are free again, for any stream that has less than its share. */
-  give(bytes: number): void {
-    this.#usedBytes -= bytes;
-    this.grantAll();
-  }
-
+  /** Fills each stream up to its share. If there is too little for all, they take turns. */
   grantAll(): void {
-    for (const member of this.#members) member.grant();
+    const share = this.#shareBytes;
+    const least = Math.min(LEAST_GRANT_BYTES, Math.ceil(share / 2));
+    let free = -this.#withheldBytes;
+    // Credit cannot be revoked, so what an idle stream has beyond its share must not count.
+    for (const { creditBytes } of this.#members) free += Math.max(0, share - creditBytes);
+    for (const member of this.#members) {
+      const bytes = Math.min(share - member.creditBytes, free);
+      if (bytes < least) continue;
+      free -= bytes;
+      this.leave(member);
+      this.join(member);
+      member.grant(bytes);
+    }
+  }
+
+  get #shareBytes(): number {
+    return Math.ceil(this.totalBytes / Math.max(1, this.#members.size));
   }
 }

@@ -54,56 +54,25 @@ function setUp(totalBytes = 1000, readCommitted = false) {
   return { connection, budget, sent, fetched, lost: () => lost, position, receive, granted };
 }
 
-test('the budget is granted once, and again as bytes are released, in strides', () => {
-  const { connection, sent, granted, receive } = setUp(8_000_000);
-  connection.grant();
-  connection.grant();
+test('credit returns as records arrive, in strides', () => {
+  const { budget, sent, granted, receive } = setUp(8_000_000);
+  budget.grantAll();
+  budget.grantAll();
+  receive(1, 400_000);
   expect(granted()).toBe(8_000_000);
-  receive(1, 1_000_000);
-  for (let i = 0; i < 90; i++) connection.release(10_000);
-  expect(granted()).toBe(8_000_000);
-  for (let i = 0; i < 20; i++) connection.release(10_000);
-  expect(granted()).toBe(9_050_000);
+  receive(1, 200_000);
+  expect(granted()).toBe(9_200_000);
   expect(sent).toHaveLength(2);
 });
 
-test('a stream that was overdrawn by a large batch goes on when that is released', () => {
-  const { connection, budget, granted, receive } = setUp(1000);
-  connection.grant();
-  receive(1, 25_000);
-  expect(granted()).toBe(1000);
-  connection.release(25_000);
-  connection.release(25_000);
-  expect(granted()).toBe(51_000);
-  expect(budget.freeBytes).toBe(0);
-});
-
-test('a stream that has nothing gets a little although others hold all there is', () => {
-  const { connection, budget, granted } = setUp(1000);
-  budget.take(1000);
-  connection.grant();
-  connection.grant();
-  expect(granted()).toBe(500);
-});
-
-test('so does one that a large batch has overdrawn', () => {
-  const { connection, budget, granted, receive } = setUp(1000);
-  budget.take(1000);
-  connection.grant();
-  receive(1, 25_000);
-  connection.release(50_000);
-  expect(granted()).toBeGreaterThan(50_000);
-});
-
-test('what is released after the end is free again, and so is credit that was not used', () => {
+test('a stream that a large batch has overdrawn goes on when the buffer has room', () => {
   const { connection, budget, receive } = setUp(1000);
-  connection.grant();
-  receive(1, 200);
-  expect(budget.freeBytes).toBe(0);
-  connection.close();
-  expect(budget.freeBytes).toBe(600);
-  connection.release(400);
-  expect(budget.freeBytes).toBe(1000);
+  budget.grantAll();
+  budget.withhold(50_000);
+  receive(1, 25_000);
+  expect(connection.creditBytes).toBe(-49_000);
+  budget.withhold(0);
+  expect(connection.creditBytes).toBe(1000);
 });
 
 test('every request for positions has a correlation id of its own', () => {
@@ -122,8 +91,8 @@ test('very many positions go in several requests', () => {
 });
 
 test('the isolation level goes with the first request', () => {
-  const { connection, sent } = setUp(1000, true);
-  connection.grant();
+  const { budget, sent } = setUp(1000, true);
+  budget.grantAll();
   expect(sent[0]!.isolationLevel).toBe(2);
 });
 
@@ -134,6 +103,7 @@ test('what comes is passed on, and nothing after the close', () => {
   expect(connection.hasSpoken).toBe(true);
   connection.close();
   expect(lost()).toBe(1);
+  sent.length = 0;
   receive(6);
   connection.begin([position(0)]);
   connection.stop(position(0));

@@ -223,14 +223,15 @@ export class FetchBuffer {
     return lane;
   }
 
-  /** Only blocked readers exceed the limit. Half as much again is reserved for small batches. */
+  /** Only blocked readers exceed the limit. Half as much again is reserved for quiet partitions. */
   #mustDefer(lane: Lane): boolean {
     if (this.#freeToDecompress >= 0) return false;
     const batch = lane.peek();
-    if (batch === undefined || batch.compression === 0) return false;
-    const hasReserve = -2 * this.#freeToDecompress < this.#settings.decompressedBytes;
     // A batch of one record is never put back.
-    if (batch.recordCount <= (hasReserve ? SMALL_BATCH_RECORDS : 1)) return false;
+    if (batch === undefined || batch.compression === 0 || batch.recordCount <= 1) return false;
+    // A backlog begins like a burst, so bursts must leave some of the reserve to small batches.
+    const reserve = batch.recordCount <= SMALL_BATCH_RECORDS ? 1 / 2 : lane.wasCaughtUp ? 1 / 4 : 0;
+    if (this.#freeToDecompress + reserve * this.#settings.decompressedBytes > 0) return false;
     this.#deferred.add(lane);
     this.#current = undefined;
     return true;

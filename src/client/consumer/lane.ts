@@ -47,6 +47,8 @@ export class Lane {
   readonly reader: PartitionReader;
   /** The broker has more records, or has not said yet that it has none. */
   isBehind = true;
+  /** Its partition had no backlog when the first of its batches came. */
+  wasCaughtUp = false;
   /** Whether it waits for its turn. Only its `LaneOrder` uses this and the next two. */
   isQueued = false;
   timestampMs = 0;
@@ -91,6 +93,7 @@ export class Lane {
     const isSmall = view.length < MIN_VIEW_FRACTION * view.buffer.byteLength;
     const bytes = isSmall ? Buffer.allocUnsafeSlow(view.length) : view;
     if (isSmall) bytes.set(view);
+    if (this.isEmpty) this.wasCaughtUp = !this.isBehind;
     // Verified now, while the bytes are in the CPU cache. `take` reports a mismatch later.
     this.#add(bytes, checkCrcs ? soundBytesOf(bytes) : bytes.length, undefined);
     this.reader.fetched(nextOffset, leaderEpoch);

@@ -4,6 +4,7 @@ import type { Failure } from '../../consumer/pull-iterator.ts';
 import type { PartitionJobs } from './partition-jobs.ts';
 
 const TICKS_UNTIL_WARNING = 10;
+const TICKS_COUNTED = 60;
 
 /**
  * Reports stalled partitions, and keeps them from holding the whole fetch buffer. Their shares fit
@@ -17,6 +18,7 @@ export class StallWatch {
   readonly #addedCounts = new WeakMap<PartitionJobs, number>();
   /** For how long each read error has waited. */
   readonly #failedTicks = new WeakMap<Failure, number>();
+  #ticks = 0;
   #fullTicks = 0;
 
   constructor(fetcher: Fetcher, logger: Logger, group: string) {
@@ -36,6 +38,9 @@ export class StallWatch {
       this.#addedCounts.set(jobs, addedCount);
       if (jobs.failure !== undefined) this.#watchFailure(jobs.failure);
     }
+    // Dropping buffers ends a shortage for a moment, so the ticks need not be consecutive.
+    if (++this.#ticks % TICKS_COUNTED === 0 && this.#fullTicks < TICKS_UNTIL_WARNING)
+      this.#fullTicks = 0;
     if (isFull && ++this.#fullTicks === TICKS_UNTIL_WARNING)
       this.#logger.warn(
         { group: this.#group },

@@ -298,9 +298,14 @@ test('a broker with 1,024 bytes of metadata: a leave repeats nothing', async () 
   expect([count, warnings()]).toEqual([30000, []]);
 });
 
-test.each(['none', 'gzip'])(
-  'a quiet partition passes backlogs whose batches fill the buffer: %s',
-  async (compression) => {
+test.each([
+  [2, 'none'],
+  [2, 'gzip'],
+  [400, 'none'],
+  [400, 'gzip'],
+])(
+  '%i records of a quiet partition pass backlogs whose batches fill the buffer: %s',
+  async (count, compression) => {
     const { client, join, pass, run, sleep, warnings } = await groupWorld(101);
     const p = client.producer({ value: 'string', compression });
     for (const _ of [0, 1])
@@ -314,7 +319,9 @@ test.each(['none', 'gzip'])(
       return sleep(20);
     });
     await pass(2000);
-    await run(p.sendBatch(Array(2).fill({ topic: 't', partition: 100, value: 'x'.repeat(500) })));
+    await run(
+      p.sendBatch(Array(count).fill({ topic: 't', partition: 100, value: 'x'.repeat(500) })),
+    );
     n = 0;
     while (at === undefined) await pass(500);
     expect(at, `${warnings()}`).toBeLessThan(1000);

@@ -1,8 +1,8 @@
 import type { CloseOptions, Running } from './calls.ts';
-import type { GroupConsumerOptions, HandlerContext, RunOptions } from './group.ts';
+import type { ErrorChoice, GroupConsumerOptions, HandlerContext, RunOptions } from './group.ts';
 import type { ProducerOptions } from './producer.ts';
 import type { ConsumerRecord, ProducerRecord } from './records.ts';
-import type { OutputOf, Serialization } from './serialization.ts';
+import type { InputOf, OutputOf, Serialization } from './serialization.ts';
 
 /** Options of `Client.pipeline` and `Client.startPipeline`. */
 export interface PipelineOptions<
@@ -11,7 +11,19 @@ export interface PipelineOptions<
   OutK extends Serialization = K,
   OutV extends Serialization = V,
 > extends Omit<GroupConsumerOptions<K, V>, 'commit' | 'commitIntervalMs' | 'isolation'>,
-    RunOptions<ConsumerRecord<OutputOf<K>, OutputOf<V>>> {
+    Omit<RunOptions, 'onError'> {
+  /**
+   * As in `run`. If it returns `'skip'`, what it gave to `send`, such as a dead letter, is written
+   * exactly once, in place of the handler's results.
+   */
+  onError?(
+    error: unknown,
+    record: ConsumerRecord<OutputOf<K>, OutputOf<V>>,
+    context: { readonly attempt: number } & Pick<
+      PipelineOutput<InputOf<OutK>, InputOf<OutV>>,
+      'send'
+    >,
+  ): ErrorChoice | Promise<ErrorChoice>;
   /**
    * The pause between two transactions, in ms; 100 by default. Readers get the results about this
    * much later.

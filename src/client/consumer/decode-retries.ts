@@ -25,8 +25,8 @@ export interface Attempts<T> {
   decode(): Promise<T>;
   isWanted(): boolean;
   /**
-   * Its retries wait for those of earlier records. An outage then makes one record unreadable in
-   * each `decodeRetryMs`, however many were being decoded.
+   * Its time counts only once no record that failed earlier is retried. An outage then makes one
+   * record unreadable in each `decodeRetryMs`, however many were being decoded.
    */
   readonly isSerial?: boolean;
 }
@@ -39,8 +39,10 @@ export class DecodeRetries {
   readonly #mayWarn: (message: string) => boolean;
   readonly #pending = new Set<Pending>();
   #isCheckDue = false;
-  /** Settles when the serial retries so far are over. */
-  #serialRetries: Promise<unknown> = Promise.resolve();
+  /** The serial records that are being retried, the oldest first. */
+  readonly #failing = new Set<object>();
+  /** When the first of them became the first. */
+  #firstSinceMs = 0;
 
   constructor(
     { decodeRetryMs = 30_000 }: { readonly decodeRetryMs?: number },
@@ -57,30 +59,40 @@ export class DecodeRetries {
    * Waits for the first attempt, and retries. Rejects if the deserializer's error is final, the time
    * is over, or the record is no longer wanted.
    */
-  async after<T>(
-    first: Promise<T>,
-    { place, decode, isWanted, isSerial }: Attempts<T>,
-  ): Promise<T> {
-    const watch = (attempt: Promise<T>): Promise<T> => this.#watch(attempt, place, isWanted);
+  async after<T>(first: Promise<T>, attempts: Attempts<T>): Promise<T> {
     try {
-      return await watch(first);
+      return await this.#watch(first, attempts);
     } catch (failure) {
-      const again = (): Promise<T> => watch(decode());
-      const retry = (last: unknown): Promise<T> => this.#retry(last, place, again, isWanted);
-      if (!isSerial || !(failure instanceof TransientFailure)) return await retry(failure);
-      const { clock } = this.#env;
-      const dueMs = clock.monotonicMs() + BACKOFF.firstMs / 2;
-      // The wait behind other records counts as the first pause.
-      const retried = this.#serialRetries.then(() =>
-        clock.monotonicMs() >= dueMs && isWanted() ? again().catch(retry) : retry(failure),
-      );
-      this.#serialRetries = retried.catch(() => {});
-      return await retried;
+      if (attempts.isSerial) this.#join(attempts);
+      return await this.#retry(failure, attempts);
+    } finally {
+      this.#leave(attempts);
     }
   }
 
+  #join(attempts: object): void {
+    if (this.#failing.size === 0) this.#firstSinceMs = this.#env.clock.monotonicMs();
+    this.#failing.add(attempts);
+  }
+
+  #leave(attempts: object): void {
+    if (this.#isFirst(attempts)) this.#firstSinceMs = this.#env.clock.monotonicMs();
+    this.#failing.delete(attempts);
+  }
+
+  #isFirst(attempts: object): boolean {
+    const [first] = this.#failing;
+    return first === attempts;
+  }
+
+  #isLast(attempts: Attempts<unknown>, retry: Retry): boolean {
+    if (!attempts.isSerial || this.#timeoutMs === 0) return retry.isLast;
+    const waitedMs = this.#env.clock.monotonicMs() - this.#firstSinceMs;
+    return this.#isFirst(attempts) && waitedMs + retry.pauseMs >= this.#timeoutMs;
+  }
+
   /** A promise that never settles must neither go unnoticed, nor keep a reader from ending. */
-  async #watch<T>(attempt: Promise<T>, place: RecordPlace, isWanted: () => boolean): Promise<T> {
+  async #watch<T>(attempt: Promise<T>, { place, isWanted }: Attempts<T>): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const pending = { place, isWanted, reject, waitedMs: 0 };
     attempt.then(resolve, reject);
@@ -113,23 +125,19 @@ export class DecodeRetries {
     if (this.#mayWarn(message)) this.#logger.warn({ err, topic, partition, offset }, message);
   }
 
-  async #retry<T>(
-    first: unknown,
-    place: RecordPlace,
-    decode: () => Promise<T>,
-    isWanted: () => boolean,
-  ): Promise<T> {
+  async #retry<T>(first: unknown, attempts: Attempts<T>): Promise<T> {
+    const { place, decode, isWanted } = attempts;
     const retry = new Retry(this.#env, { timeoutMs: this.#timeoutMs }, BACKOFF);
     const message = 'a record cannot be deserialized, and is retried (decodeRetryMs)';
     let failure = first;
     while (failure instanceof TransientFailure) {
       const err = failure.cause;
-      if (retry.isLast || !isWanted()) throw err;
+      if (this.#isLast(attempts, retry) || !isWanted()) throw err;
       this.#warn(message, place, err);
       await retry.pause();
       if (!isWanted()) throw err;
       try {
-        return await decode();
+        return await this.#watch(decode(), attempts);
       } catch (error) {
         failure = error;
       }

@@ -96,7 +96,9 @@ export class RecordDecoder<K, V> {
   /** The record that the cursor is at; a promise if a decoder is asynchronous. */
   decode(cursor: RecordCursor, reader: PartitionReader): Decoded<K, V> | Promise<Decoded<K, V>> {
     const record = asBytes(cursor, reader);
-    return this.#wantsBytes ? (record as ConsumerRecord<K, V>) : this.#deserialize(record, reader);
+    const result = this.#deserialize(record);
+    if (!(result instanceof Promise)) return result;
+    return handled(this.#whenDecoded(record, result, untilMoved(reader), { isSerial: false }));
   }
 
   /** A decoder that leaves the deserializers to `decodeRecord`. */
@@ -104,9 +106,11 @@ export class RecordDecoder<K, V> {
     return new RecordDecoder({}, this.#maxDecompressedBytes);
   }
 
-  /** For records that are decoded side by side, but retried one at a time. */
+  /** For records that are decoded side by side, but become unreadable one at a time. */
   decodeRecord(record: ConsumerRecord, to: Recipient): Decoded<K, V> | Promise<Decoded<K, V>> {
-    return this.#wantsBytes ? (record as ConsumerRecord<K, V>) : this.#deserialize(record, to);
+    const result = this.#deserialize(record);
+    if (!(result instanceof Promise)) return result;
+    return handled(this.#whenDecoded(record, result, to, { isSerial: true }));
   }
 
   /** The wanted records from the cursor on; a promise if a decoder is asynchronous. */
@@ -124,38 +128,34 @@ export class RecordDecoder<K, V> {
     return isLater ? Promise.all(decoded) : (decoded as Decoded<K, V>[]);
   }
 
-  // Hot path.
-  #deserialize(
-    bytes: ConsumerRecord,
-    to: PartitionReader | Recipient,
-  ): Decoded<K, V> | Promise<Decoded<K, V>> {
-    const { topic, partition, offset, timestampMs, headers } = bytes;
+  /** Decodes the record in place, or else promises its key and value. Hot path. */
+  #deserialize(record: ConsumerRecord): Decoded<K, V> | Promise<unknown[]> {
+    if (this.#wantsBytes) return record as ConsumerRecord<K, V>;
     let key: unknown = null;
     let value: unknown = null;
     try {
-      if (bytes.key !== null) key = this.#decodeKey(bytes.key);
-      if (bytes.value !== null) value = this.#decodeValue(bytes.value);
+      if (record.key !== null) key = this.#decodeKey(record.key);
+      if (record.value !== null) value = this.#decodeValue(record.value);
     } catch (error) {
       // The key's validation may still be running, and is never awaited now.
       if (key instanceof Promise) key.catch(() => {});
-      return new Unreadable(bytes, error);
+      return new Unreadable(record, error);
     }
-    if (key instanceof Promise || value instanceof Promise) {
-      return handled(this.#whenDecoded(bytes, to, [key, value]));
-    }
-    return { topic, partition, offset, timestampMs, key, value, headers } as ConsumerRecord<K, V>;
+    if (key instanceof Promise || value instanceof Promise) return Promise.all([key, value]);
+    const decoded: { key: unknown; value: unknown } = record;
+    decoded.key = key;
+    decoded.value = value;
+    return decoded as ConsumerRecord<K, V>;
   }
 
   /** Rejects only if the signal aborts. */
   async #whenDecoded(
     bytes: ConsumerRecord,
-    to: PartitionReader | Recipient,
-    parts: unknown[],
+    first: Promise<unknown[]>,
+    recipient: Recipient,
+    { isSerial }: { readonly isSerial: boolean },
   ): Promise<Decoded<K, V>> {
-    const isSerial = 'isWanted' in to;
-    const recipient = isSerial ? to : untilMoved(to);
     const isWanted = (): boolean => recipient.isWanted && !this.#signal?.aborted;
-    const first = Promise.all(parts);
     const again = async (): Promise<unknown[]> => [
       bytes.key && (await this.#decodeKey(bytes.key)),
       bytes.value && (await this.#decodeValue(bytes.value)),

@@ -22,8 +22,7 @@ export class GroupCommits {
   readonly #held: () => readonly HeldPartition[];
   readonly #send: Send;
   readonly #committer: Committer | undefined;
-  /** Called if the broker has refused a commit's metadata. */
-  onMetadataRefused: (error: unknown) => void = () => {};
+  readonly #onMetadataRefused: (error: unknown) => void;
   #maxMetadataBytes = MAX_METADATA_BYTES;
   /** Settles when the commits that were asked for are over. */
   #last: Promise<unknown> = Promise.resolve();
@@ -31,7 +30,13 @@ export class GroupCommits {
   #next: Promise<void> | undefined;
 
   /** @param held the partitions whose offsets `store` looks at */
-  constructor(held: () => readonly HeldPartition[], send: Send, committer?: Committer) {
+  constructor(
+    held: () => readonly HeldPartition[],
+    send: Send,
+    onMetadataRefused: (error: unknown) => void,
+    committer?: Committer,
+  ) {
+    this.#onMetadataRefused = onMetadataRefused;
     this.#committer = committer;
     this.#held = held;
     this.#send = send;
@@ -113,7 +118,7 @@ export class GroupCommits {
   #learnLimit(error: unknown): boolean {
     if (!VarveError.is(error) || error.code !== 'OFFSET_METADATA_TOO_LARGE') return false;
     this.#maxMetadataBytes = 0;
-    this.onMetadataRefused(error);
+    this.#onMetadataRefused(error);
     return true;
   }
 }

@@ -87,13 +87,13 @@ export class GroupDriver {
     this.commits = new GroupCommits(
       () => held.all,
       (commits) => this.#session!.commit(commits),
+      (err) =>
+        this.#warn(
+          err,
+          'a rebalance will repeat the records that finish out of order; raise offset.metadata.max.bytes to 4096',
+        ),
       committer,
     );
-    this.commits.onMetadataRefused = (err) =>
-      this.#warn(
-        err,
-        'a rebalance will repeat the records that finish out of order; raise offset.metadata.max.bytes to 4096',
-      );
     this.lateCommits = new LateCommits(settings.session.group, this.commits, deps);
     this.#cleanups = [
       deps.metadata.keepFresh(() => new Set(held.all.map(({ topic }) => topic))),

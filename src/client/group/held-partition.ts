@@ -13,6 +13,13 @@ export interface Work {
   isAwaited?: boolean;
 }
 
+/** The failed attempts at a record. */
+export interface Retries {
+  readonly count: number;
+  /** The end of the backoff, on the monotonic clock. */
+  readonly dueMs: number;
+}
+
 export interface HeldRules {
   /** Only `approve` says that records are processed. */
   readonly isManual: boolean;
@@ -36,6 +43,8 @@ export class HeldPartition extends PartitionReader {
   stored: StoredOffset | undefined;
   /** The work that the member waits for before it gives up the partition. */
   awaitedCount = 0;
+  /** By offset. They outlive the jobs of `run`, so that a pause or `giveUp` does not reset them. */
+  readonly retries: Map<number, Retries> = new Map();
   readonly #rules: HeldRules;
   /** The id of the work on each open record; null while the record is queued. */
   readonly #open = new Map<number, number | null>();
@@ -91,8 +100,9 @@ export class HeldPartition extends PartitionReader {
   override meetBatch({ baseOffset, nextOffset, leaderEpoch }: BatchRange): void {
     const known = this.#leaderEpoch ?? leaderEpoch;
     if (leaderEpoch > known && baseOffset < this.#reached) {
-      this.#forgetFrom(Math.max(baseOffset, this.position));
-      this.stored = undefined;
+      const from = Math.max(baseOffset, this.position);
+      this.#forgetFrom(from);
+      this.#replacedFrom(from);
     }
     if (nextOffset >= this.#reached) this.#leaderEpoch = Math.max(known, leaderEpoch);
   }
@@ -144,8 +154,7 @@ export class HeldPartition extends PartitionReader {
   override jumpTo(offset: number): void {
     this.#leaderEpoch = undefined;
     if (offset < this.position) {
-      // The stored epoch must be replaced, even if the group ends up at the same offset.
-      this.stored = undefined;
+      this.#replacedFrom(offset);
       // Unfinished records before the offset still exist. The move forgets the fetched epoch.
       this.repeatFrom(offset);
       this.moveTo(this.position);
@@ -281,6 +290,7 @@ export class HeldPartition extends PartitionReader {
       .filter((offset) => offset >= this.#floor && offset < end)
       .sort((a, b) => a - b);
     this.#floor = pending[0] ?? end;
+    for (const offset of this.retries.keys()) if (offset < this.#floor) this.retries.delete(offset);
     return { end, pending };
   }
 
@@ -289,6 +299,13 @@ export class HeldPartition extends PartitionReader {
    */
   #dropRemoved(): void {
     for (const offset of this.#again) if (offset < this.position) this.#again.delete(offset);
+  }
+
+  /** Other records have taken the offsets from `offset` on. */
+  #replacedFrom(offset: number): void {
+    // The stored epoch must be replaced, even if the group ends up at the same offset.
+    this.stored = undefined;
+    for (const each of this.retries.keys()) if (each >= offset) this.retries.delete(each);
   }
 
   #forgetFrom(offset: number): void {

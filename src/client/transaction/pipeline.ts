@@ -1,4 +1,4 @@
-import type { HandlerContext } from '../api/group.ts';
+import type { ErrorChoice, HandlerContext } from '../api/group.ts';
 import type { Pipeline, PipelineHandler, PipelineOutput } from '../api/pipeline.ts';
 import type { AnyRecord, ClientEnv } from '../client-env.ts';
 import { DecodeRetries } from '../consumer/decode-retries.ts';
@@ -8,10 +8,11 @@ import { argumentError, VarveError } from '../errors.ts';
 import { GroupDriver } from '../group/group-driver.ts';
 import { groupSettings } from '../group/group-options.ts';
 import type { GroupDeps } from '../group/group-start.ts';
+import type { HeldPartition } from '../group/held-partition.ts';
 import { CallContext } from '../group/run/handler-call.ts';
 import type { Job } from '../group/run/partition-jobs.ts';
 import { RecordRunner } from '../group/run/record-runner.ts';
-import { runSettings } from '../group/run/run-options.ts';
+import { type RunSettings, runSettings } from '../group/run/run-options.ts';
 import { isPromise } from '../is-promise.ts';
 import type { AnyOutgoing, EncodedRecord, Outbox } from '../producer/outbox.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
@@ -87,7 +88,15 @@ export class RunningPipeline {
       { ...deps, onClosed: () => {} },
       this.#committer,
     );
-    const runner = new RecordRunner(order, (record, context) => this.#handle(record, context), {
+    const { onError } = options;
+    const running: RunSettings = {
+      ...order,
+      onError:
+        onError &&
+        ((error, record, { attempt }) =>
+          this.#ask(record, (send) => onError(error, record, { attempt, send }))),
+    };
+    const runner = new RecordRunner(running, (record, context) => this.#handle(record, context), {
       env,
       driver: this.#driver,
       decoder,
@@ -134,10 +143,33 @@ export class RunningPipeline {
       const records = out.records.some(isPromise) ? await this.#serialized(out) : out.records;
       // After a timeout `onError` may skip the record, and then nothing of it must be written.
       if (CallContext.isAborted(context)) return;
-      this.#results.set(held, record.offset, records as EncodedRecord[]);
+      this.#keep(held, record, records as EncodedRecord[]);
     } finally {
       out.isOver = true;
     }
+  }
+
+  /** Calls `onError`. What it sends for a skipped record becomes the result of that record. */
+  async #ask(
+    record: AnyRecord,
+    onError: (send: Output['send']) => ErrorChoice | Promise<ErrorChoice>,
+  ): Promise<ErrorChoice> {
+    // Undefined if the handler has closed the pipeline.
+    const held = this.#driver.state.held.get(record.topic, record.partition);
+    const out = new Output(new AbortController(), this.#transactor.outbox, this.#env);
+    let choice: ErrorChoice;
+    try {
+      choice = await onError(out.send);
+    } finally {
+      out.isOver = true;
+    }
+    if (choice === 'skip' && held !== undefined)
+      this.#keep(held, record, await this.#serialized(out));
+    return choice;
+  }
+
+  #keep(held: HeldPartition, { offset }: AnyRecord, results: readonly EncodedRecord[]): void {
+    this.#results.set(held, offset, results);
     // One half is committed while the other one fills.
     if (this.#results.bytes >= this.#transactor.settings.bufferBytes / 2)
       void this.#driver.commits.store();

@@ -1,4 +1,5 @@
 import { inspect, isDeepStrictEqual } from 'node:util';
+import { inflateRawSync } from 'node:zlib';
 import type { Violation } from '../checkers/all.ts';
 import type {
   ClientHistory,
@@ -18,9 +19,12 @@ const idOf = ({ name, offset }: Place): string => `${name}@${offset}`;
 
 /** Reads the text of a commit as the manual of the format says, without the client's code. */
 function passes({ offset, metadata }: Told, record: Place): boolean {
-  const [, length = 0, gaps = ''] = /^varve:\d+\+(\d+)-(.*)$/.exec(metadata) ?? [];
+  const [, length = 0, form, list = ''] = /^varve:\d+\+(\d+)([-~])(.*)$/.exec(metadata) ?? [];
+  const text = form === '~' ? `${inflateRawSync(Buffer.from(list, 'base64url'))}` : list;
+  const gaps = text.split(',').map(Number);
+  if (form === '~') for (let at = 1; at < gaps.length; at++) gaps[at] += gaps[at - 1];
   const distance = record.offset - offset;
-  return distance < 0 || (distance < Number(length) && !gaps.split(',').includes(`${distance}`));
+  return distance < 0 || (distance < Number(length) && !gaps.includes(distance));
 }
 
 /** The history, with the look-ups that several checkers need. */

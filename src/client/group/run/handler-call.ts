@@ -11,6 +11,8 @@ export class HandlerCall implements Work, AsyncScope {
   readonly record: AnyRecord;
   readonly held: HeldPartition;
   readonly offsets: readonly number[];
+  /** Counted from 1. */
+  readonly attempt: number;
   id = 0;
   isAwaited = false;
   /** Its place among the running calls. */
@@ -24,11 +26,12 @@ export class HandlerCall implements Work, AsyncScope {
   ranMs = 0;
   #controller: AbortController | undefined;
 
-  constructor(job: Job) {
+  constructor(job: Job, attempt: number) {
     this.job = job;
     this.record = job.record as AnyRecord;
     this.held = job.partition.held;
     this.offsets = [job.offset];
+    this.attempt = attempt;
   }
 
   /** Made on demand: it costs more than all else in a call, and most handlers use none. */

@@ -99,9 +99,7 @@ export class HandlerPool {
     call: HandlerCall,
     error: unknown,
   ): Promise<Outcome> {
-    const { record, job } = call;
-    const attempt = (job.partition.failedAttempts.get(job.offset) ?? 0) + 1;
-    job.partition.failedAttempts.set(job.offset, attempt);
+    const { record, job, attempt } = call;
     try {
       const choice = await runInScope(call, () => onError(error, record, { attempt }));
       if (choice !== 'retry' && choice !== 'skip') return this.#fail(call, error);

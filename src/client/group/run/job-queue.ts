@@ -28,6 +28,11 @@ export interface JobQueueDeps {
  * jobs are ready, past those that wait behind a busy key. At its limits, it alone is blocked. Pure.
  */
 export class JobQueue {
+  /**
+   * How many more asynchronous decodes may run. A partition begins one only while it has fewer than
+   * that, so one whose decodes fail or hang takes at most half of what the others have left.
+   */
+  freeDecodes: number;
   readonly #settings: RunSettings;
   readonly #deps: JobQueueDeps;
   readonly #scheduler: JobScheduler;
@@ -41,6 +46,7 @@ export class JobQueue {
   constructor(settings: RunSettings, deps: JobQueueDeps) {
     this.#settings = settings;
     this.#deps = deps;
+    this.freeDecodes = 2 * settings.concurrency;
     this.#scheduler = new JobScheduler(settings.concurrency);
   }
 
@@ -50,6 +56,7 @@ export class JobQueue {
 
   /** Beyond the member's limits, even an empty partition reads only if handlers may need that. */
   get isFull(): boolean {
+    if (this.freeDecodes === 0) return true;
     return this.#scheduler.readyPartitions >= this.#settings.concurrency && this.#usedShare >= 1;
   }
 
@@ -139,6 +146,7 @@ export class JobQueue {
   close(): void {
     for (const jobs of this.#partitions.values()) {
       this.#removeWaiting(jobs);
+      jobs.held.retries.clear();
       this.#deps.unblock(jobs.held);
     }
   }
@@ -174,7 +182,7 @@ export class JobQueue {
     );
     // A blocked partition goes on only when that is worth a turn.
     if (room <= (jobs.held.isBlocked ? TURN_RECORDS / 2 : 0)) return false;
-    if (jobs.decoding.size >= concurrency) return false;
+    if (jobs.decoding.size >= Math.max(1, this.freeDecodes)) return false;
     if (this.#usedShare < (waiting > concurrency + TURN_RECORDS ? BACKLOG_SHARE : 1)) return true;
     this.#crowdedOut.add(jobs);
     return false;

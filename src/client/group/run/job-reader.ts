@@ -26,7 +26,6 @@ export class JobReader {
   readonly #deps: JobReaderDeps;
   readonly #records: RecordPuller<Uint8Array, Uint8Array>;
   #last: PartitionJobs | undefined;
-  #decodingCount = 0;
 
   constructor(settings: RunSettings, deps: JobReaderDeps) {
     this.#settings = settings;
@@ -36,7 +35,7 @@ export class JobReader {
 
   /** Reads one record. False if no partition both wants and has one. */
   read(): boolean {
-    if (this.#decodingCount >= this.#settings.concurrency || this.#deps.queue.isFull) return false;
+    if (this.#deps.queue.isFull) return false;
     if (this.#last?.held.isBlocked) this.#records.endTurn();
     let record: ConsumerRecord | undefined;
     try {
@@ -76,10 +75,10 @@ export class JobReader {
 
   async #admitLater(job: Job, decoded: Job['record'] | Promise<Job['record']>): Promise<void> {
     job.partition.decoding.push(job);
-    this.#decodingCount++;
+    this.#deps.queue.freeDecodes--;
     // It rejects only if the member's signal aborts, which ends `run`.
     job.record = await Promise.resolve(decoded).catch(() => undefined);
-    this.#decodingCount--;
+    this.#deps.queue.freeDecodes++;
     if (job.isWanted) this.#admitDecoded(job.partition);
     this.#deps.buffer.wake();
   }

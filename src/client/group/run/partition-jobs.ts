@@ -55,8 +55,6 @@ export class PartitionJobs {
   ready: Fifo<Job> = new Fifo();
   /** Ready jobs of a pipeline that wait for space for their results. */
   postponed: Job[] = [];
-  /** Failed attempts by offset. They outlive the jobs, so that a pause does not reset them. */
-  readonly failedAttempts: Map<number, number> = new Map();
   /** The read error that follows the jobs. */
   failure: Failure | undefined;
   /** The one fetched buffer that waiting jobs may keep in memory, and how many do. */

@@ -12,6 +12,7 @@ import { HandlerCall } from './handler-call.ts';
 import { HandlerPool, type Outcome, placeOfRecord } from './handler-pool.ts';
 import { JobQueue, type JobQueueDeps } from './job-queue.ts';
 import { JobReader } from './job-reader.ts';
+import type { Job } from './partition-jobs.ts';
 import { ReadPacer } from './read-pacer.ts';
 import type { RunSettings } from './run-options.ts';
 import { StallWatch } from './stall-watch.ts';
@@ -151,28 +152,36 @@ export class RecordRunner implements View {
   #startJob(): boolean {
     const job = this.#handlers.hasFreeSlot ? this.#queue.take() : undefined;
     if (job === undefined) return false;
-    const call = new HandlerCall(job);
-    if (this.#driver.state.beginWork(call)) void this.#handlers.run(call);
+    const retries = job.partition.held.retries.get(job.offset);
+    const leftMs = retries === undefined ? 0 : retries.dueMs - this.#deps.env.clock.monotonicMs();
+    const call = new HandlerCall(job, (retries?.count ?? 0) + 1);
+    // The record was read again during its backoff.
+    if (leftMs > 0) this.#postpone(job, leftMs);
+    else if (this.#driver.state.beginWork(call)) void this.#handlers.run(call);
     else this.#queue.remove(job);
     return true;
   }
 
+  #postpone(job: Job, ms: number): void {
+    this.#queue.suspend(job);
+    job.retryTimer = this.#deps.env.timers.after(ms, () => {
+      this.#queue.setReady(job);
+      this.#wake();
+    });
+  }
+
   #ended(call: HandlerCall, outcome: Outcome): void {
-    const { job, held } = call;
-    const { failedAttempts } = job.partition;
-    const { timers, random } = this.#deps.env;
+    const { job, held, attempt } = call;
+    const { clock, random } = this.#deps.env;
     this.#pacer.handlerEnded();
     // Recalled jobs leave first, or this one would be taken for one of them.
     this.onChange();
-    if (outcome === 'retry' && this.#driver.state.suspendWork(call)) {
-      this.#queue.suspend(job);
-      const retry = failedAttempts.get(job.offset)! - 1;
-      job.retryTimer = timers.after(backoffMs(RETRY_BACKOFF, retry, random), () => {
-        this.#queue.setReady(job);
-        this.#wake();
-      });
-    } else {
-      if (outcome === 'finished') failedAttempts.delete(job.offset);
+    const ms = outcome === 'retry' ? backoffMs(RETRY_BACKOFF, attempt - 1, random) : 0;
+    if (outcome === 'retry')
+      held.retries.set(job.offset, { count: attempt, dueMs: clock.monotonicMs() + ms });
+    else if (attempt > 1 && outcome === 'finished') held.retries.delete(job.offset);
+    if (outcome === 'retry' && this.#driver.state.suspendWork(call)) this.#postpone(job, ms);
+    else {
       this.#driver.state.endWork(call, outcome === 'finished');
       this.#queue.remove(job);
       // The member may wait for this work to give up the partition.

@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { Errors } from '../../../../../src/model/errors.ts';
+import { refuseWith } from '../../../../support/faulty-transport.ts';
 import { groupWorld, numbers, T0, valuesOf } from '../group-world.ts';
 
 const never = () => new Promise(() => {});
@@ -120,6 +122,66 @@ test('a pipeline writes nothing of a record that timed out and was skipped', asy
   });
   await pass(3_000);
   expect(await cluster.values('out')).toEqual(['1']);
+});
+
+test("what a pipeline's onError sends is written once, also if the record is handled again", async () => {
+  const { client, cluster, pass, run } = await withKeys('abc');
+  await cluster.addTopic('out');
+  let skips = 0;
+  const onError = (_error, { offset }, { attempt, send }) => {
+    send({ topic: 'out', value: `dead ${offset}, attempt ${attempt}` });
+    return attempt === 1 ? 'retry' : ++skips && 'skip';
+  };
+  const start = (first) =>
+    client.pipeline(
+      { group: 'g', topics: ['t'], closeTimeoutMs: 0, onError },
+      async ({ offset, value }, out) => {
+        out.send({ topic: 'out', value });
+        if (offset === 0) await first;
+        if (offset === 1) throw BROKEN;
+      },
+    );
+  const before = start(never());
+  await pass(3_000);
+  await run(before.close());
+  void start();
+  await pass(3_000);
+  expect([skips, await cluster.values('out')]).toEqual([2, ['0', 'dead 1, attempt 2', '2']]);
+});
+
+test.each([
+  ['giveUp', (member, record) => member.giveUp(record)],
+  ['a seek', (member, record) => member.seek({ ...T0, offset: record.offset })],
+  ['a pause', (member) => [member.pause([T0]), member.resume([T0])]],
+])('a retry backs off although %s reads its record again', async (_, readAgain) => {
+  const { join, pass, sleep } = await withKeys('a');
+  const member = join();
+  const attempts = [];
+  const onError = async (_error, record, { attempt }) => {
+    attempts.push(attempt);
+    await readAgain(member, record);
+    return 'retry';
+  };
+  void member.run({ onError }, () => sleep(10).then(() => Promise.reject(BROKEN)));
+  await pass(5_000);
+  expect(attempts).toEqual(numbers(1, attempts.length + 1));
+  expect(attempts.length).toSatisfy((count) => count >= 5 && count <= 7);
+});
+
+test("a record that replaces a lost one does not inherit that one's attempts", async () => {
+  const { join, send, pass, wire } = await withKeys('a');
+  const attempts = [];
+  const onError = (_error, _record, { attempt }) => attempts.push(attempt) && 'retry';
+  void join().run({ onError }, ({ offset }) => offset === 0 && Promise.reject(BROKEN));
+  await pass(60_000);
+  wire.onFetched = () => {
+    wire.onFetched = () => ({});
+    attempts.length = 0;
+    return { ...refuseWith(Errors.OFFSET_OUT_OF_RANGE)(), resumeOffset: 0 };
+  };
+  await send([1]);
+  await pass(1_000);
+  expect(attempts[0]).toBe(1);
 });
 
 test('a handler that runs for over a minute is reported', async () => {

@@ -47,6 +47,26 @@ test('an outage makes one record unreadable in each decodeRetryMs', async () => 
   expect(handled).toBe(98);
 });
 
+test.each([
+  ['fail', () => Promise.reject(new Error('down'))],
+  ['hang', () => new Promise(() => {})],
+])('partitions whose decodes %s leave the others theirs', async (_, broken) => {
+  const { send, join, pass } = await groupWorld(4);
+  await send(numbers(0, 300), (at) => ({ partition: at % 3 }));
+  let attempts = 0;
+  const value = decodedBy(async (at) => {
+    if (at < 300) return broken();
+    // A short failure must not wait for the time of the others, either.
+    if (++attempts === 1) throw new Error('down');
+  });
+  let handled = 0;
+  void join({ value }).run(() => handled++);
+  await pass(2_000);
+  await send(numbers(300, 400), () => ({ partition: 3 }));
+  await pass(1_000);
+  expect(handled).toBe(100);
+});
+
 test('all records before an unreadable one are handled, and none after it', async () => {
   const { send, join, sleep, failure } = await groupWorld();
   await send([...numbers(0, 50), '{', 51], (at) => ({ key: at < 50 ? 'slow' : `${at}` }));

@@ -9,7 +9,8 @@ import { runCommandLine } from './run.ts';
 /** Runs the command line of this process; its exit code is set when the promise resolves. */
 export async function runProcess(): Promise<void> {
   const env = nodeEnv();
-  tuneHeap(env.timers);
+  let heapLimitBytes = Infinity;
+  tuneHeap(env.timers, () => heapLimitBytes);
   const context: CommandContext = {
     // Opened lazily: an open stream keeps the process alive.
     get input() {
@@ -33,6 +34,8 @@ export async function runProcess(): Promise<void> {
       return await nodeHttp(request);
     },
     startServer: async (options) => {
+      const { unseenHeapLimit } = await import('../server/process-memory.ts');
+      heapLimitBytes = await unseenHeapLimit();
       const { startServer } = await import('../server/main.ts');
       return await startServer(options);
     },

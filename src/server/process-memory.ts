@@ -14,8 +14,7 @@ type ReadText = (path: string) => Promise<string>;
 
 export async function processMemory(): Promise<ProcessMemory> {
   const realBytes = Math.min(
-    totalmem(),
-    process.constrainedMemory() || Infinity,
+    seenBytes(),
     await cgroupLimit((path) => readFile(path, 'utf8').catch(() => '')),
   );
   const flags = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' ');
@@ -24,6 +23,14 @@ export async function processMemory(): Promise<ProcessMemory> {
     heapBytes: usableHeap(realBytes, getHeapStatistics().heap_size_limit, flags),
   };
 }
+
+/** The limit of the heap if V8 has derived its own from more memory than there is, or `Infinity`. */
+export async function unseenHeapLimit(): Promise<number> {
+  const { realBytes, heapBytes } = await processMemory();
+  return realBytes < seenBytes() ? heapBytes : Infinity;
+}
+
+const seenBytes = (): number => Math.min(totalmem(), process.constrainedMemory() || Infinity);
 
 /** Node.js reads only the process's own cgroup, but a pod or a systemd slice limits a parent. */
 export async function cgroupLimit(read: ReadText): Promise<number> {

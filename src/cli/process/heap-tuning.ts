@@ -18,10 +18,13 @@ const START_BUFFER_BYTES = 8e6;
 const SOON_LOOKS = 2;
 /** With fewer collections between two looks, a larger young generation saves next to no CPU. */
 const MANY_YOUNG_COLLECTIONS = 8;
+/** The young generation stops growing at this share of the heap's limit. */
+const YOUNG_SHARE = 1 / 16;
 
 /** The heap now, and its collections since the last look. */
 export interface HeapLook {
   readonly oldBytes: number;
+  readonly youngBytes: number;
   readonly bufferBytes: number;
   readonly youngCollections: number;
   readonly fullCollections: number;
@@ -36,12 +39,18 @@ export interface HeapGrowth {
   readonly youngFactor: number;
 }
 
-/** The result takes each look, and gives a heap more headroom only while it is collected often. */
-export function heapPolicy(): (look: HeapLook) => HeapGrowth {
+/**
+ * The result takes each look, and gives a heap more headroom only while it is collected often.
+ *
+ * It also keeps the heap within `limitBytes`, as V8 does with a limit that it knows: a full
+ * collection comes halfway there at the latest.
+ */
+export function heapPolicy(): (look: HeapLook, limitBytes?: number) => HeapGrowth {
   let lastBufferBytes = START_BUFFER_BYTES;
   let busyLooksLeft = 0;
   let soonLooksLeft = 0;
-  return ({ oldBytes, bufferBytes, youngCollections, fullCollections }) => {
+  return (look, limitBytes = Infinity) => {
+    const { oldBytes, youngBytes, bufferBytes, youngCollections, fullCollections } = look;
     const hasGrown = bufferBytes - lastBufferBytes > BUSY_BUFFER_BYTES;
     lastBufferBytes = bufferBytes;
     busyLooksLeft = hasGrown ? BUSY_LOOKS : busyLooksLeft - 1;
@@ -52,10 +61,12 @@ export function heapPolicy(): (look: HeapLook) => HeapGrowth {
       3 * (needsHeadroom ? oldBytes : oldBytes - SMALL_HEAP_BYTES),
       isBusy ? BUSY_HEADROOM_BYTES : QUIET_HEADROOM_BYTES,
     );
+    const allowed = Math.max(QUIET_HEADROOM_BYTES, (limitBytes - oldBytes) / 2);
+    const mayGrowYoung = youngBytes < YOUNG_SHARE * limitBytes;
     return {
-      oldPercent: 5 * Math.ceil((20 * Math.min(wanted, MAX_HEADROOM_BYTES)) / oldBytes),
+      oldPercent: 5 * Math.ceil((20 * Math.min(wanted, allowed, MAX_HEADROOM_BYTES)) / oldBytes),
       bufferFactor: needsHeadroom ? 2 : 1.1,
-      youngFactor: youngCollections >= MANY_YOUNG_COLLECTIONS ? 2 : 1,
+      youngFactor: mayGrowYoung && youngCollections >= MANY_YOUNG_COLLECTIONS ? 2 : 1,
     };
   };
 }
@@ -67,12 +78,14 @@ export function heapPolicy(): (look: HeapLook) => HeapGrowth {
  *
  * The flags first change after a second, when most starts are over. From then on V8 refuses the
  * compiled code that Node carries for its own modules.
+ *
+ * @param limitBytes gives a limit of the heap that V8 does not know, or `Infinity`
  */
-export function tuneHeap(timers: Timers): void {
+export function tuneHeap(timers: Timers, limitBytes = (): number => Infinity): void {
   const [look, growthAfter] = [watchHeap(), heapPolicy()];
   let current = '';
   const adjust = (): void => {
-    const flags = flagsOf(growthAfter(look()));
+    const flags = flagsOf(growthAfter(look(), limitBytes()));
     if (flags !== current) setFlagsFromString(flags);
     current = flags;
     timers.after(EVERY_MS, adjust).unref();
@@ -90,11 +103,13 @@ export function watchHeap(): () => HeapLook {
     }
   }).observe({ type: 'gc' });
   return () => {
-    const oldBytes = getHeapSpaceStatistics()
-      .filter((space) => !space.space_name.startsWith('new_'))
-      .reduce((sum, space) => sum + space.space_used_size, 0);
+    let [oldBytes, youngBytes] = [0, 0];
+    for (const space of getHeapSpaceStatistics()) {
+      if (space.space_name === 'new_space') youngBytes = space.space_size;
+      else if (!space.space_name.startsWith('new_')) oldBytes += space.space_used_size;
+    }
     const bufferBytes = getHeapStatistics().external_memory;
-    const look = { oldBytes, bufferBytes, youngCollections, fullCollections };
+    const look = { oldBytes, youngBytes, bufferBytes, youngCollections, fullCollections };
     [youngCollections, fullCollections] = [0, 0];
     return look;
   };

@@ -2,16 +2,20 @@ import { spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 import { heapPolicy } from '../../../../src/cli/process/heap-tuning.ts';
 
-function watched(oldMb = 50) {
+function watched(oldMb = 50, limitMb = Infinity) {
   const growthAfter = heapPolicy();
   return (bufferMb, collections = {}) => {
-    const { oldPercent, ...factors } = growthAfter({
-      oldBytes: oldMb * 1e6,
-      bufferBytes: bufferMb * 1e6,
-      youngCollections: 0,
-      fullCollections: 0,
-      ...collections,
-    });
+    const { oldPercent, ...factors } = growthAfter(
+      {
+        oldBytes: oldMb * 1e6,
+        youngBytes: 1e6,
+        bufferBytes: bufferMb * 1e6,
+        youngCollections: 0,
+        fullCollections: 0,
+        ...collections,
+      },
+      limitMb * 1e6,
+    );
     return { headroomMb: (oldMb * oldPercent) / 100, ...factors };
   };
 }
@@ -45,6 +49,14 @@ test('the young generation grows only while it is collected often', () => {
   const look = watched();
   const factors = [1, 7, 8, 1].map((count) => look(60, { youngCollections: count }).youngFactor);
   expect(factors).toEqual([1, 1, 2, 1]);
+});
+
+test('a heap stays within a limit that V8 does not know', () => {
+  const busy = { fullCollections: 1, youngCollections: 50 };
+  const headrooms = [20, 100, 200, 400].map((oldMb) => watched(oldMb, 260)(60, busy).headroomMb);
+  expect(headrooms).toEqual([85, 80, 30, 20]);
+  const factors = [8e6, 32e6].map((youngBytes) => watched(50, 260)(60, { ...busy, youngBytes }));
+  expect(factors).toMatchObject([{ youngFactor: 2 }, { youngFactor: 1 }]);
 });
 
 test('a process is busy while its buffers rise and fall, and quiet ten looks later', () => {

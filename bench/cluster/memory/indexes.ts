@@ -40,6 +40,7 @@ export const segmentIndexes: StateLoad = async (scene) => {
       Array.from({ length: BATCHES_PER_APPEND }, (_, at) => batchOfOne(firstMs + sent + at)),
     );
   return async () => {
+    await scene.nodes.start(3);
     for (const at of samplesBelow(count)) {
       const timestampMs = firstMs + at;
       const topics = [{ topic: TOPIC, partition: at % PARTITIONS }];

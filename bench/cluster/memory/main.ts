@@ -7,6 +7,7 @@ import { loopback } from '../wires.ts';
 import { emptyQueues } from './empty-queues.ts';
 import { keyIndexes, segmentIndexes } from './indexes.ts';
 import { manyKeys, retries } from './jobs.ts';
+import { type Limits, limitsOf } from './limits.ts';
 import { shortProducers } from './producers.ts';
 import { PARTITIONS, type StateLoad, TOPIC } from './state-load.ts';
 
@@ -20,6 +21,7 @@ export const STATE_LOADS: Readonly<Record<string, StateLoad>> = {
 };
 
 const MIB = 1024 ** 2;
+const IDS = [1, 2, 3];
 const BYSTANDER_MS = 120_000;
 /** The survivors have this long to take the state over. */
 const TAKEOVER_MS = 15_000;
@@ -34,18 +36,21 @@ export async function runMemory(
   share: number,
 ): Promise<number> {
   const all = Object.keys(STATE_LOADS);
-  const probe = new URL(`limit-probe.ts?bytes=${mib * MIB}`, import.meta.url);
-  const heap = [`--max-old-space-size=${mib / 2}`, `--max-semi-space-size=${Math.ceil(mib / 128)}`];
-  const options = { program: [...heap, '--import', probe.href, ENTRY], servesHttp: true };
   let peakMib = 0;
   for (const kind of kinds.length > 0 ? kinds : all) {
     const load = STATE_LOADS[kind];
     if (load === undefined) throw new Error(`${kind} is none of ${all.join(', ')}`);
     mkdirSync(join(folder, kind));
-    const nodes = new ClusterNodes(join(folder, kind), [1, 2, 3], wires, options);
-    console.log(`${kind}, with ${mib} MiB`);
+    using limits = limitsOf(IDS, mib);
+    const nodes = new ClusterNodes(
+      join(folder, kind),
+      IDS,
+      { ...wires, prefix: limits.prefix },
+      { program: [...limits.nodeFlags, ENTRY], servesHttp: true },
+    );
+    console.log(`${kind}, with ${mib} MiB ${limits.name}`);
     try {
-      peakMib = Math.max(peakMib, await drive(nodes, load, (share * mib) / 512));
+      peakMib = Math.max(peakMib, await drive(nodes, limits, load, (share * mib) / 512));
     } finally {
       await nodes.close();
     }
@@ -55,7 +60,12 @@ export async function runMemory(
 }
 
 /** Returns the highest RSS in MiB. */
-async function drive(nodes: ClusterNodes, load: StateLoad, scale: number): Promise<number> {
+async function drive(
+  nodes: ClusterNodes,
+  limits: Limits,
+  load: StateLoad,
+  scale: number,
+): Promise<number> {
   await Promise.all(nodes.ids.map((id) => nodes.start(id)));
   await using client = await connect({ brokers: nodes.ids.map((id) => nodes.address(id)) });
   await client.admin().createTopic({ name: TOPIC, partitionCount: PARTITIONS });
@@ -71,12 +81,13 @@ async function drive(nodes: ClusterNodes, load: StateLoad, scale: number): Promi
     }
     await runOtherJobs();
   };
-  const end = await load({ nodes, client, scaled: (count) => Math.ceil(count * scale) });
+  const end = await load({ nodes, client, limits, scaled: (count) => Math.ceil(count * scale) });
   await check('full', nodes.ids);
   await nodes.end(3, 'SIGKILL');
   await sleep(TAKEOVER_MS);
   await check('after a kill', [1, 2]);
-  await check(await end(), [1, 2]);
+  const report = await end();
+  await check(report, nodes.isRunning(3) ? IDS : [1, 2]);
   return Math.max(...peaks);
 }
 

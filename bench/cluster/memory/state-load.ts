@@ -1,5 +1,6 @@
 import type { Client } from '../../../src/client/main.ts';
 import type { ClusterNodes } from '../nodes.ts';
+import type { Limits } from './limits.ts';
 
 export const TOPIC = 'load';
 export const PARTITIONS = 64;
@@ -7,6 +8,7 @@ export const PARTITIONS = 64;
 export interface Scene {
   readonly nodes: ClusterNodes;
   readonly client: Client;
+  readonly limits: Limits;
   /** Scales a count that is ten times what three nodes of 512 MiB hold, by --mib and --percent. */
   scaled(count: number): number;
 }

@@ -11,8 +11,8 @@ const ADOPT_HELP = `
 Stop the Kafka. Make the topic here with as many partitions and its retention (varve topic
 create), and stop the node. Copy each partition (cp -r KAFKA-LOG-DIR/TOPIC-0 DIR/), then run
 this, and start the node. Topics that Kafka has compacted, and logs with a
-transaction that is still open, cannot be adopted; records that were deleted
-(kafka-delete-records) and share a segment with later ones are there again.`;
+transaction that is still open, cannot be adopted. Records that were deleted
+(kafka-delete-records) and share a segment with later ones are there again; a warning names them.`;
 
 export function addLog(program: Command, context: CommandContext): void {
   const noun = addNoun(

@@ -27,7 +27,7 @@ import {
 } from '../../model/ids.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { noMetrics } from '../../telemetry/no-metrics.ts';
-import { checkCopiedFolder } from './copied-folder.ts';
+import { checkCopiedFolder, statedLogStart } from './copied-folder.ts';
 import { DataDirectory } from './data-directory.ts';
 import { describeLog } from './describe-log.ts';
 
@@ -54,8 +54,9 @@ const IO_THREADS = 4;
  * leader epochs and producer ids in the metadata to those of the logs. It may be repeated.
  *
  * @returns the adopted logs; none if no folder was copied in
- * @throws Error if the folder is not a data directory or is in use, or if a log is damaged, belongs
- *   to no topic or replaces one with records. The metadata are then unchanged
+ * @throws Error if the folder is not a data directory or is in use, or if a copy is damaged,
+ *   belongs to no topic or replaces a log with records. Nothing is changed then. If recovery finds
+ *   other damage, the sound logs are adopted, and the error names them
  */
 export async function adoptLogs(
   { dataDir: path, nodeId }: AdoptOptions,
@@ -78,8 +79,9 @@ export async function adoptLogs(
     await data.leadAlone(controller.replica);
     const folders = await foreignFolders(path, controller.image, env);
     await takeFolders(path, folders, env);
-    const adopted = new Set(folders.map(({ name }) => name));
-    const logs = await openLogs(data, controller, fail);
+    const adopted = new Map(folders.map(({ name, statedStart }) => [name, statedStart]));
+    const opened = await openLogs(data, controller, fail);
+    const logs = opened.filter(({ corruption }) => corruption === null);
     const older = logs.filter((log) => adopted.has(nameOf(log)) || isAhead(log, controller.image));
     await controller.adoptLogs({
       epochs: older.map(({ topicId, topicPartition, leaderEpochs }) => ({
@@ -92,6 +94,12 @@ export async function adoptLogs(
         .reduce((largest, id) => producerId(Math.max(largest, id)), NO_PRODUCER_ID),
     });
     if (failure !== undefined) throw failure;
+    for (const log of older) warnOfDeleted(log, adopted.get(nameOf(log)) ?? 0, logger);
+    const damaged = opened.find(({ corruption }) => corruption !== null);
+    if (damaged !== undefined)
+      throw new Error(
+        `${damaged.corruption}; adopted: ${older.map(nameOf).join(', ') || 'nothing'}`,
+      );
     return older.map((log) => ({
       partition: nameOf(log),
       logStartOffset: log.logStartOffset,
@@ -104,10 +112,21 @@ export async function adoptLogs(
 
 const nameOf = ({ topicPartition }: Log): string => partitionName(topicPartition);
 
+/** It deletes nothing itself, as the file that states the start has no checksum. */
+function warnOfDeleted(log: Log, beforeOffset: number, logger: Logger): void {
+  if (beforeOffset <= log.logStartOffset) return;
+  const place = JSON.stringify({ ...log.topicPartition, beforeOffset });
+  logger.warn(
+    {},
+    `${nameOf(log)}: the records before offset ${beforeOffset} were deleted in Kafka, and can be read again here; before readers start, call admin.deleteRecords([${place}])`,
+  );
+}
+
 /** A folder that has the name of a known topic, but another topic id or none. */
 interface ForeignFolder {
   readonly name: string;
   readonly topicId: TopicId;
+  readonly statedStart: number;
 }
 
 /** Finds the folders that were copied in, and writes nothing. */
@@ -142,7 +161,7 @@ async function foreignFolders(
     const takesAborts =
       canTransact(image) && known.partitions[partition].transactionsFrom === undefined;
     await checkCopiedFolder(`${path}/${name}`, files, takesAborts);
-    found.push({ name, topicId });
+    found.push({ name, topicId, statedStart: await statedLogStart(`${path}/${name}`, files) });
   }
   return found;
 }
@@ -170,7 +189,7 @@ async function takeFolders(
   }
 }
 
-/** Recovers all logs; none may be damaged. */
+/** Recovers all logs. */
 async function openLogs(
   data: DataDirectory,
   { image }: Controller,
@@ -187,11 +206,7 @@ async function openLogs(
     },
     noMetrics,
   );
-  const logs = [...directory.logs()];
-  for (const log of logs) {
-    if (log.corruption !== null) throw new Error(`nothing was adopted: ${log.corruption}`);
-  }
-  return logs;
+  return [...directory.logs()];
 }
 
 /** Whether a log has leader epochs that the metadata do not know. */

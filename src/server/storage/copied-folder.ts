@@ -1,14 +1,19 @@
 import type { FileSystem } from '../../env/ports.ts';
+import { EPOCHS_FILE, offsetFile, offsetsOf } from '../../log/format/file-names.ts';
 import { readBatches } from '../../log/recovery/inspect.ts';
+import { readIfThere } from '../../log/segment/index-files.ts';
 import type { ProducerId } from '../../model/ids.ts';
 import { readControlRecord } from '../../records/control-batch.ts';
 
+const GAP_ADVICE =
+  "copy all segments of the partition; a log with gaps from Kafka's compaction must move with MirrorMaker";
+
 /**
- * Checks all batches in the folder of a partition that was copied from Kafka.
+ * Checks all batches in the folder of a partition that was copied from Kafka, and writes nothing.
  *
  * @param takesAborts whether readers of the partition will tell aborted records from others
- * @throws Error for a damaged batch, also at the end, which recovery would truncate as a torn
- *   write; and for a transaction without a marker, which no coordinator here would ever end
+ * @throws Error for a damaged batch, a gap or a falling leader epoch, also in the last segment, which
+ *   recovery would truncate there as a torn write; and for a transaction without a marker, which no coordinator here would ever end
  */
 export async function checkCopiedFolder(
   folder: string,
@@ -17,6 +22,10 @@ export async function checkCopiedFolder(
 ): Promise<void> {
   /** The producers that have an open transaction. */
   const open = new Set<ProducerId>();
+  /** The base offsets of the segments that have had no batch yet. */
+  const bases = offsetsOf(await files.list(folder), '.log');
+  let nextOffset: number | undefined = bases[0];
+  let leaderEpoch = -1;
   for await (const found of readBatches(files, folder)) {
     const { file, position } = found;
     const refuse = (problem: string): Error =>
@@ -27,6 +36,18 @@ export async function checkCopiedFolder(
       );
     }
     const { batch } = found;
+    if (batch.baseOffset !== nextOffset)
+      throw refuse(`offset ${batch.baseOffset} comes where ${nextOffset} is next; ${GAP_ADVICE}`);
+    if (
+      position === 0 &&
+      (bases.shift() !== nextOffset || file !== offsetFile(batch.baseOffset, '.log'))
+    )
+      throw refuse(`the names of the segments do not fit offset ${nextOffset}; ${GAP_ADVICE}`);
+    if (batch.leaderEpoch < leaderEpoch)
+      throw refuse(
+        `leader epoch ${batch.leaderEpoch} follows ${leaderEpoch}; copy another replica`,
+      );
+    ({ nextOffset, leaderEpoch } = batch);
     if (!batch.isTransactional) continue;
     if (!batch.isControl) open.add(batch.producerId);
     else if (takesAborts || readControlRecord(batch)?.type !== 'abort')
@@ -37,9 +58,26 @@ export async function checkCopiedFolder(
       );
     }
   }
+  // Only the last segment may be empty.
+  const stray = bases.find((base) => base !== nextOffset);
+  if (stray !== undefined)
+    throw new Error(
+      `nothing was adopted: ${folder}: an empty segment begins at offset ${stray} where ${nextOffset} is next; ${GAP_ADVICE}`,
+    );
   const [unfinished] = open;
   if (unfinished === undefined) return;
   throw new Error(
     `nothing was adopted: ${folder}: a transaction of producer ${unfinished} is not finished; stop the producer, let the Kafka end its transaction, and copy the folder again`,
   );
+}
+
+/**
+ * Where the log began for Kafka's readers; 0 if that is not known. Kafka stores this outside the
+ * folder, but also moves the start of the first leader epoch there.
+ */
+export async function statedLogStart(folder: string, files: FileSystem): Promise<number> {
+  const content = await readIfThere(files, `${folder}/${EPOCHS_FILE}`);
+  const [, start = 0] =
+    /^0\r?\n\d+\r?\n\d+ (\d{1,15})\b/.exec(new TextDecoder().decode(content)) ?? [];
+  return Number(start);
 }

@@ -122,7 +122,7 @@ async function fillKafka(
 }
 
 /** What the help of `varve log adopt` tells an operator to do. */
-async function adopt(from: string, data: string, classPath: readonly string[]): Promise<void> {
+async function adopt(from: string, data: string, classPath: readonly string[]): Promise<string> {
   const kafka = `127.0.0.1:${await freePort()}`;
   const maker = new BrokerProcess(data, '--kafka', kafka);
   await maker.start();
@@ -136,6 +136,21 @@ async function adopt(from: string, data: string, classPath: readonly string[]): 
   const { code, stdout, stderr } = await run(['log', 'adopt', data]);
   strictEqual(code, 0, stderr);
   strictEqual(stdout.trim().split('\n').length, PARTITIONS, stdout);
+  return stderr;
+}
+
+async function withDeletedRecords({ classPath, workspace }: Prepared): Promise<void> {
+  const kafka = await KafkaBroker.make(workspace);
+  await kafka.start();
+  await using java = new JavaClient(classPath, kafka.address);
+  await java.createTopic(TOPIC, PARTITIONS, FOR_EVER);
+  await new Content(java).produce('steady', 'zstd', randomRecords(100, PARTITIONS));
+  await java.deleteRecords(TOPIC, 1, 7);
+  await kafka.end('stop');
+  const warnings = await adopt(kafka.logs, `${workspace.makeFolder('varve')}/data`, classPath);
+  deepStrictEqual(warnings.match(/[\w-]+: the records before offset \d+/g), [
+    `${TOPIC}-1: the records before offset 7`,
+  ]);
 }
 
 async function copied({ classPath, workspace }: Prepared, end: 'stop' | 'kill'): Promise<void> {
@@ -221,5 +236,6 @@ export const copySuite: Suite<Prepared> = {
   checks: {
     'of a Kafka that was stopped are read, and written on': (p) => copied(p, 'stop'),
     'of a Kafka that was killed are read, and written on': (p) => copied(p, 'kill'),
+    'with records that Kafka has deleted get a warning': withDeletedRecords,
   },
 };

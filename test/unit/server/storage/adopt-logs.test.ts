@@ -10,16 +10,19 @@ import { checkCopiedFolder } from '../../../../src/server/storage/copied-folder.
 import { silentLogger } from '../../../../src/telemetry/logger.ts';
 import { startBroker, type TestBroker } from '../../../../src/testing/main.ts';
 import { TemporaryFolder } from '../../../support/processes.ts';
+import { recordingLogger } from '../../../support/recording-logger.ts';
 
 const SEGMENT = '00000000000000000000.log';
 
-const adopt = (dataDir: string) =>
-  adoptLogs({ dataDir, nodeId: nodeId(1) }, nodeEnv(), silentLogger);
+const adopt = (dataDir: string, logger = silentLogger) =>
+  adoptLogs({ dataDir, nodeId: nodeId(1) }, nodeEnv(), logger);
 
 /** Sends one record with a producer of its own; returns its offset. */
 async function send(broker: TestBroker, value: string): Promise<number> {
   await using client = await broker.connect();
-  const { offset } = await client.producer({ value: 'string' }).send({ topic: 't', value });
+  const { offset } = await client
+    .producer({ value: 'string' })
+    .send({ topic: 't', partition: 0, value });
   return offset;
 }
 
@@ -37,21 +40,21 @@ async function read(broker: TestBroker): Promise<string[]> {
   return values;
 }
 
-async function makeTopic(dataDir: string): Promise<void> {
+async function makeTopic(dataDir: string, partitionCount = 1): Promise<void> {
   await using broker = await startBroker({ dataDir });
   await using client = await broker.connect();
-  await client.admin().createTopic({ name: 't', partitionCount: 1 });
+  await client.admin().createTopic({ name: 't', partitionCount });
 }
 
 /** The data directory of a cluster that was started three times, and one where the topic is new. */
-async function twoClusters(folder: TemporaryFolder): Promise<{ foreign: string; own: string }> {
+async function twoClusters(folder: TemporaryFolder, partitionCount = 1) {
   const [foreign, own] = [`${folder.path}/foreign`, `${folder.path}/own`];
   await makeTopic(foreign);
   for (const value of ['a', 'b', 'c']) {
     await using broker = await startBroker({ dataDir: foreign });
     await send(broker, value);
   }
-  await makeTopic(own);
+  await makeTopic(own, partitionCount);
   return { foreign, own };
 }
 
@@ -97,17 +100,68 @@ test('without it being adopted a node does not start on such a log, and says wha
   expect(await adopt(own)).toMatchObject([{ partition: 't-0', logEndOffset: 3 }]);
 });
 
-test('a log with a gap is not adopted, and nothing else is changed', async () => {
+const BATCH_BYTES = 69;
+const segmentAt = (base) => `${base.padStart(20, '0')}.log`;
+
+/** Each turns the three batches of a log into files. */
+test.each([
+  ['between two segments', (all) => ({ 0: all, 5: all }), /offset 0 comes where 3 is next/],
+  [
+    'in the last segment',
+    (all) => ({ 0: Buffer.concat([all.subarray(0, BATCH_BYTES), all.subarray(2 * BATCH_BYTES)]) }),
+    /offset 2 comes where 1 is next/,
+  ],
+  ['at its start', (all) => ({ 0: all.subarray(BATCH_BYTES) }), /offset 1 comes where 0 is next/],
+  ['before an empty segment', (all) => ({ 0: all, 5: '' }), /empty segment begins at offset 5/],
+  [
+    'in its names',
+    (all) => ({ 0: all.subarray(0, BATCH_BYTES), 2: all.subarray(BATCH_BYTES) }),
+    /names of the segments do not fit offset 1/,
+  ],
+])('a log with a gap %s is refused, and no folder is adopted', async (_, filesOf, problem) => {
+  using folder = new TemporaryFolder();
+  const { foreign, own } = await twoClusters(folder, 2);
+  for (const name of ['t-0', 't-1'])
+    await cp(`${foreign}/t-0`, `${own}/${name}`, { recursive: true });
+  for (const [base, bytes] of Object.entries(filesOf(await readFile(`${foreign}/t-0/${SEGMENT}`))))
+    await writeFile(`${own}/t-1/${segmentAt(base)}`, bytes);
+  const error = await adopt(own).catch(String);
+  expect(error).toMatch(/nothing was adopted: .*t-1/);
+  expect(error).toMatch(problem);
+  for (const name of ['t-0', 't-1']) {
+    const metadata = await readFile(`${own}/${name}/partition.metadata`, 'utf8');
+    expect(metadata).toBe(await readFile(`${foreign}/t-0/partition.metadata`, 'utf8'));
+    await rm(`${own}/${name}`, { recursive: true });
+  }
+  await using broker = await startBroker({ dataDir: own });
+  expect(await send(broker, 'first')).toBe(0);
+});
+
+test('damage in another log is reported together with what was adopted', async () => {
+  using folder = new TemporaryFolder();
+  const { foreign, own } = await twoClusters(folder, 2);
+  {
+    await using broker = await startBroker({ dataDir: own });
+    await send(broker, 'own');
+  }
+  await truncate(`${own}/t-0/${SEGMENT}`, 10);
+  await cp(`${foreign}/t-0`, `${own}/t-1`, { recursive: true });
+  await expect(adopt(own)).rejects.toThrow(/t-0.*; adopted: t-1$/);
+});
+
+test.each([
+  [0, []],
+  [2, [expect.stringMatching(/^t-0: the records before offset 2 were deleted .*"beforeOffset":2/)]],
+])('a log that began at offset %i for its readers', async (start, warnings) => {
   using folder = new TemporaryFolder();
   const { foreign, own } = await twoClusters(folder);
   await cp(`${foreign}/t-0`, `${own}/t-0`, { recursive: true });
-  await cp(`${foreign}/t-0/${SEGMENT}`, `${own}/t-0/00000000000000000005.log`);
-  await expect(adopt(own)).rejects.toThrow(
-    /nothing was adopted: .*the segment ends before offset 3, the next begins at 5/,
+  await writeFile(`${own}/t-0/leader-epoch-checkpoint`, `0\n1\n4 ${start}\n`);
+  const lines = [];
+  await adopt(own, recordingLogger(lines));
+  expect(lines.filter(({ level }) => level === 'warn').map(({ message }) => message)).toEqual(
+    warnings,
   );
-  await rm(`${own}/t-0`, { recursive: true });
-  await using broker = await startBroker({ dataDir: own });
-  expect(await send(broker, 'first')).toBe(0);
 });
 
 test('a folder without a topic is refused, before anything is written', async () => {

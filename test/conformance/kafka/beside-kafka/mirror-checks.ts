@@ -1,6 +1,7 @@
-import { deepStrictEqual, strictEqual } from 'node:assert/strict';
+import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { CompressionTypes, Kafka, logLevel } from 'kafkajs';
 import type { Client } from '../../../../src/client/main.ts';
 import { until } from '../../../support/cluster-processes.ts';
 import { example } from '../../../support/examples.ts';
@@ -11,6 +12,7 @@ import { mavenJars } from '../maven-jars.ts';
 import type { Prepared } from './suite.ts';
 
 const MAX_WAIT_MS = 240_000;
+const LARGE = 'x'.repeat(3_000_000);
 
 /** The Kafka here has one node, so MirrorMaker's own topics there have one replica. */
 export const oneNode = (source: string, target: string): string[] => [
@@ -130,6 +132,45 @@ function sameLines(found: readonly string[], expected: readonly string[]): void 
   for (const [at, line] of expected.entries()) strictEqual(found[at], line);
 }
 
+/** Aborted payments between committed ones, a large record, and a name that MirrorMaker skips. */
+async function writeAwkwardTopics(address: string): Promise<void> {
+  const kafka = new Kafka({
+    brokers: [address],
+    logLevel: logLevel.NOTHING,
+    retry: { retries: 20 },
+  });
+  const admin = kafka.admin();
+  const configEntries = [{ name: 'max.message.bytes', value: '4000000' }];
+  await admin.createTopics({
+    waitForLeaders: false,
+    topics: ['payments', 'large', 'users.replica'].map((topic) => ({
+      topic,
+      numPartitions: 1,
+      configEntries,
+    })),
+  });
+  await admin.disconnect();
+  const producer = kafka.producer({ transactionalId: 'payments' });
+  await producer.connect();
+  for (const end of ['abort', 'commit', 'abort', 'commit'] as const) {
+    const transaction = await producer.transaction();
+    const send = (topic: string, messages: { key: string; value: string }[]) =>
+      transaction.send({ topic, messages, compression: CompressionTypes.GZIP });
+    await send('payments', Array(125).fill({ key: 'k', value: end }));
+    await send('large', [{ key: 'k', value: LARGE }]);
+    await send('users.replica', [{ key: 'k', value: end }]);
+    await transaction[end]();
+  }
+  await producer.disconnect();
+}
+
+/** The bytes of a partition's batches, as they are stored. */
+async function storedBytes(address: string, topic: string, classPath: readonly string[]) {
+  const tools = new KafkaTools(classPath, address);
+  const printed = await tools.run('kafka-log-dirs', '--describe', '--topic-list', topic);
+  return Math.max(...Array.from(printed.matchAll(/"size":(\d+)/g), ([, size]) => Number(size)));
+}
+
 export const mirrorChecks: Suite<Prepared>['checks'] = {
   'MirrorMaker 2 with its defaults copies a topic with settings of Kafka': async (prepared) => {
     const { classPath, kafka, varve, client } = prepared;
@@ -164,11 +205,19 @@ export const mirrorChecks: Suite<Prepared>['checks'] = {
       const stop = 120_000;
       await create(source, 'flights', { 'retention.ms': '86400000', preallocate: 'false' });
       await produce(source, 'flights', flights.slice(0, stop));
+      await writeAwkwardTopics(kafka);
       using _ = await startMirrorMaker(prepared, [
         ...propertiesOfManual(prepared),
         ...oneNode('kafka', 'varve'),
       ]);
       await copied(client, 'flights', stop);
+      const valuesOf = async (topic: string, count: number) =>
+        (await copied(client, topic, count)).map((line) => line.split('\t').at(-1));
+      deepStrictEqual(await valuesOf('payments', 250), Array(250).fill('commit'));
+      deepStrictEqual(await valuesOf('users.replica', 2), ['commit', 'commit']);
+      sameLines(await valuesOf('large', 2), [LARGE, LARGE]);
+      const bytes = await storedBytes(varve, 'large', classPath);
+      ok(bytes > 0 && bytes < LARGE.length / 10, `the large records take ${bytes} bytes`);
 
       const onKafka = await consume(source, stop);
       const hasOffsets = async (): Promise<boolean> => {

@@ -200,6 +200,7 @@ export type {
 export type { Pipeline, PipelineHandler, PipelineOptions, PipelineOutput } from './api/pipeline.ts';
 export type {
   Partitioner,
+  PartitionerName,
   Producer,
   ProducerOptions,
   RepeatingRecord,

@@ -24,6 +24,23 @@ export function murmur2(bytes: Uint8Array): number {
 }
 
 /**
+ * The hash of kafkajs 1, and of its `LegacyPartitioner`. It differs from MurmurHash2 in two ways:
+ * products are rounded to doubles, and an incomplete last word is mixed in twice.
+ */
+export function legacyMurmur2(bytes: Uint8Array): number {
+  const wordAt = (at: number): number =>
+    bytes.subarray(at, at + 4).reduceRight((word, byte) => (word << 8) | byte, 0);
+  let hash = SEED ^ bytes.length;
+  for (let at = 0; at < bytes.length; at += 4) {
+    const mixed = wordAt(at) * MULTIPLIER;
+    hash = (hash * MULTIPLIER) ^ ((mixed ^ (mixed >>> 24)) * MULTIPLIER);
+  }
+  if (bytes.length % 4 > 0) hash = (hash ^ wordAt(bytes.length & ~3)) * MULTIPLIER;
+  hash = (hash ^ (hash >>> 13)) * MULTIPLIER;
+  return hash ^ (hash >>> 15);
+}
+
+/**
  * The partition that Kafka's default Java partitioner chooses for a key. It clears the sign bit;
  * `Math.abs` would choose other partitions.
  */

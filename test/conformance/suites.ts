@@ -27,6 +27,7 @@ import { exchangeSuite } from './kafka/disk/exchange-suite.ts';
 import { eventStoreSuite } from './kafka/event-store.ts';
 import { kafkaGoSuite } from './kafka/go/suite.ts';
 import { groupRulesSuite } from './kafka/group-rules/suite.ts';
+import { partitionerSuite } from './kafka/partitioners.ts';
 import { recordErrorSuite } from './kafka/record-errors.ts';
 import { schemaSuite } from './kafka/schemas.ts';
 import { shareClusterSuite, shareSuite } from './kafka/share/suite.ts';
@@ -122,6 +123,7 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     'more-clients': clients(CLIENTS.map(({ id }) => id).filter((id) => !MAIN_CLIENTS.includes(id))),
     schemas: of(schemaSuite),
     'record-errors': of(recordErrorSuite),
+    partitioners: of(partitionerSuite),
     exchange: of(exchangeSuite),
     copy: of(copySuite),
     dump: of(dumpSuite),

@@ -8,6 +8,12 @@ import type { InputOf, Serialization } from './serialization.ts';
  */
 export type Partitioner = (topic: string, key: Uint8Array | null, partitionCount: number) => number;
 
+/**
+ * Puts each key where another client does: `'librdkafka'` as its default, `consistent_random`, and
+ * `'kafkajs-legacy'` as kafkajs 1 and its `LegacyPartitioner`. Records without a key stay sticky.
+ */
+export type PartitionerName = 'librdkafka' | 'kafkajs-legacy';
+
 /** Options of `Client.producer`. */
 export interface ProducerOptions<
   K extends Serialization = 'bytes',
@@ -55,7 +61,7 @@ export interface ProducerOptions<
   /** Unanswered requests to one broker; 5 by default, and at most that if idempotent. */
   readonly maxInFlight?: number;
   /** Picks partitions instead of the built-in way: murmur2 of the key, sticky without one. */
-  readonly partitioner?: Partitioner;
+  readonly partitioner?: Partitioner | PartitionerName;
 }
 
 /** Options of a producer's calls. */

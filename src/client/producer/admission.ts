@@ -1,6 +1,5 @@
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import type { NewRecord } from '../../records/record.ts';
-import type { Partitioner } from '../api/producer.ts';
 import type { RecordMetadata } from '../api/records.ts';
 import {
   type ClusterMetadata,
@@ -9,8 +8,8 @@ import {
 } from '../cluster/cluster-metadata.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
-import { partitionIndex } from '../options.ts';
 import { UNKNOWN_TOPIC_MAX_WAIT_MS } from '../retry.ts';
+import type { PartitionChoice } from './partitioner.ts';
 import { ProducerBatch } from './producer-batch.ts';
 import type { RecordAccumulator, TopicQueues } from './record-accumulator.ts';
 import type { Sender } from './sender.ts';
@@ -19,7 +18,7 @@ export interface AdmissionSettings {
   readonly deliveryTimeoutMs: number;
   readonly bufferBytes: number;
   /** Used instead of the built-in one. */
-  readonly partitioner?: Partitioner | undefined;
+  readonly partitioner?: PartitionChoice | undefined;
 }
 
 export interface AdmissionDeps {
@@ -179,10 +178,7 @@ export class Admission {
 
   /** The choice of the caller's partitioner; -1 if there is none. */
   #choose(topic: TopicQueues, key: Uint8Array | null): number {
-    const { partitioner } = this.#settings;
-    if (partitioner === undefined) return -1;
-    const chosen = partitioner(topic.name, key, topic.metadata.partitions.length);
-    return partitionIndex(chosen, topic.name);
+    return this.#settings.partitioner?.(topic.name, key, topic.metadata.partitions.length) ?? -1;
   }
 
   #newWaiting(

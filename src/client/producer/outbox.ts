@@ -74,12 +74,11 @@ export class Outbox {
   readonly #stops: readonly (() => void)[];
 
   constructor(
-    options: Pick<ProducerOptions<Serialization, Serialization>, 'key' | 'value' | 'partitioner'>,
+    options: Pick<ProducerOptions<Serialization, Serialization>, 'key' | 'value'>,
     settings: ProducerSettings,
     env: ClientEnv,
     deps: Omit<ProducerDeps, 'onClosed'>,
   ) {
-    const { partitioner } = options;
     const { channels, metadata, logger } = deps;
     this.#clock = new TurnClock(env);
     this.#tracing = env.tracing;
@@ -93,12 +92,12 @@ export class Outbox {
     const sender = new Sender(settings, env, { channels, metadata, accumulator, logger });
     this.#accumulator = accumulator;
     this.#sender = sender;
-    this.#admission = new Admission({ ...settings, partitioner }, env, {
+    this.#admission = new Admission(settings, env, {
       metadata,
       accumulator,
       sender,
     });
-    this.#deduplicating = new DeduplicatingSender({ ...settings, partitioner }, env, {
+    this.#deduplicating = new DeduplicatingSender(settings, env, {
       ...deps,
       admission: this.#admission,
     });

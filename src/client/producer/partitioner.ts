@@ -1,7 +1,9 @@
-import { partitionForKey as partitionForBytes } from '../../codec/murmur2.ts';
+import zlib from 'node:zlib';
+import { legacyMurmur2, partitionForKey as partitionForBytes } from '../../codec/murmur2.ts';
 import type { Random } from '../../env/ports.ts';
+import type { Partitioner, PartitionerName } from '../api/producer.ts';
 import { argumentError } from '../errors.ts';
-import { wholeNumber } from '../options.ts';
+import { oneOf, partitionIndex, wholeNumber } from '../options.ts';
 
 /**
  * The partition to which a producer sends a key by default, as Kafka's Java client does. A text
@@ -13,6 +15,23 @@ export function partitionForKey(key: Uint8Array | string, partitionCount: number
   }
   const bytes = typeof key === 'string' ? Buffer.from(key) : key;
   return partitionForBytes(bytes, wholeNumber('partitionCount', partitionCount, { min: 1 }));
+}
+
+/** Undefined leaves the choice to the built-in way. */
+export type PartitionChoice = (...args: Parameters<Partitioner>) => number | undefined;
+
+const KEY_HASHES: Record<PartitionerName, (key: Uint8Array) => number> = {
+  librdkafka: (key) => zlib.crc32(key),
+  'kafkajs-legacy': (key) => legacyMurmur2(key) & 0x7fff_ffff,
+};
+
+/** Checks option `partitioner`, and the results of a function. */
+export function partitionChoice(option: Partitioner | PartitionerName): PartitionChoice {
+  if (typeof option === 'function')
+    return (topic, key, count) => partitionIndex(option(topic, key, count), topic);
+  const names = Object.keys(KEY_HASHES) as PartitionerName[];
+  const hashOf = KEY_HASHES[oneOf('partitioner, unless it is a function,', option, names)];
+  return (_topic, key, count) => (key === null ? undefined : hashOf(key) % count);
 }
 
 /**

@@ -5,6 +5,7 @@ import type { Serialization } from '../api/serialization.ts';
 import { argumentError } from '../errors.ts';
 import { milliseconds, oneOf, onlyKnown, wholeNumber } from '../options.ts';
 import type { AdmissionSettings } from './admission.ts';
+import { partitionChoice } from './partitioner.ts';
 import type { RecordAccumulatorSettings } from './record-accumulator.ts';
 import type { SenderSettings } from './sender.ts';
 
@@ -79,6 +80,8 @@ export function producerSettings(
     bufferBytes: wholeNumber('bufferBytes', bufferBytes, { min: 1024 }),
     maxInFlight: wholeNumber('maxInFlight', maxInFlight, { min: 1 }),
     messageBytes,
+    partitioner:
+      options.partitioner === undefined ? undefined : partitionChoice(options.partitioner),
   };
 }
 

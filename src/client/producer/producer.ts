@@ -37,13 +37,12 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
 
   constructor(options: ProducerOptions<K, V>, env: ClientEnv, deps: ProducerDeps) {
     const settings = producerSettings(options, deps.limits);
-    const { partitioner } = options;
     this.#tracing = env.tracing;
     this.#clock = env.clock;
     this.#warn = readBackWarnings(deps.logger);
     this.#unknown = deps.unknown;
     this.#outbox = new Outbox(options, settings, env, deps);
-    this.#schedules = new ScheduleSender({ ...settings, partitioner }, env, deps);
+    this.#schedules = new ScheduleSender(settings, env, deps);
     this.#stops = [deps.metadata.keepFresh(() => this.#schedules.topics()), deps.onClosed];
   }
 

@@ -13,15 +13,15 @@ import {
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
-import type { Partitioner, Scheduled } from '../api/producer.ts';
+import type { Scheduled } from '../api/producer.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { ClusterMetadata, TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { argumentError, closedError, errorOfMessage, VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
-import { partitionIndex } from '../options.ts';
 import { Retry } from '../retry.ts';
 import { MAX_WAITING, noPartition } from './admission.ts';
+import type { PartitionChoice } from './partitioner.ts';
 
 /** A broker limits the memory of a decoded request, so entries and headers count, too. */
 const MAX_REQUEST_OBJECTS = 4_000;
@@ -32,7 +32,7 @@ export interface ScheduleSenderSettings {
   readonly deliveryTimeoutMs: number;
   /** A request is full at this size. */
   readonly messageBytes: number;
-  readonly partitioner?: Partitioner | undefined;
+  readonly partitioner?: PartitionChoice | undefined;
 }
 
 export interface ScheduleSenderDeps {
@@ -267,9 +267,8 @@ export class ScheduleSender {
     let { partition } = call.entry;
     try {
       if (cancel) return undefined;
-      if (partitioner !== undefined)
-        partition ??= partitionIndex(partitioner(topic.name, key ?? null, count), topic.name);
-      else if (key !== undefined) partition ??= partitionForKey(key, count);
+      partition ??= partitioner?.(topic.name, key ?? null, count);
+      if (key !== undefined) partition ??= partitionForKey(key, count);
     } catch (error) {
       return error;
     }

@@ -1,5 +1,7 @@
+import fc from 'fast-check';
+import { Partitioners } from 'kafkajs';
 import { expect, test } from 'vitest';
-import { StickyPartitioner } from '../../../../src/client/producer/partitioner.ts';
+import { partitionChoice, StickyPartitioner } from '../../../../src/client/producer/partitioner.ts';
 import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
 
 const everyone = () => true;
@@ -16,6 +18,25 @@ test('without a key the partition stays until its batch is closed, then is anoth
     expect(next).not.toBe(before);
     before = next;
   }
+});
+
+test('kafkajs-legacy puts any key where the LegacyPartitioner does', () => {
+  const theirs = Partitioners.LegacyPartitioner();
+  const partitionMetadata = Array(1_009).fill({ leader: 1 });
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 40, size: 'max' }), (key) => {
+      const message = { key: Buffer.from(key) };
+      expect(partitionChoice('kafkajs-legacy')('t', key, 1_009)).toBe(
+        theirs({ topic: 't', partitionMetadata, message }),
+      );
+    }),
+    { numRuns: 500 },
+  );
+});
+
+test('a named partitioner leaves records without a key sticky, and a wrong name is refused', () => {
+  expect(partitionChoice('librdkafka')('t', null, 4)).toBeUndefined();
+  expect(() => partitionChoice('crc32')).toThrow(/partitioner.*librdkafka.*kafkajs-legacy/);
 });
 
 test('over time every partition has its turn', () => {

@@ -218,7 +218,8 @@ test('a near backlog starves no small record of a far leader that is evicted wit
     const response = await ask('consume', { node: 1, cursor, limit: 1 });
     ({ cursor } = response);
     places.push(...placesOf(response));
-    if (at === '0') await ask('send', { records: [{ value, partition: far }] });
+    if (at === '0')
+      await ask('send', { records: [{ value: Buffer.alloc(5_000), partition: far }] });
     await pass(500);
     touch.mock.lastCall[0].dropRecords();
   }

@@ -121,3 +121,19 @@ test('the only backlog among many partitions gets the whole buffer, which a dist
   const roundTrips = Math.floor((elapsedMs() - beganMs) / 1_000);
   expect(roundTrips).toBeLessThanOrEqual(2 + (200 * BATCH_BYTES) / PREFETCH_BYTES);
 });
+
+test('a partition that filled the buffer alone gives way to later backlogs, and fetches that again', async () => {
+  const { fill, send, read, pass, fetchedBytes } = await reading(9);
+  await fill([0], 20);
+  const records = await read(1);
+  for (const _ of numbers(0, 10)) {
+    await fill([0], 6);
+    records.push(...(await read(2)));
+  }
+  await send(numbers(1, 9), (partition) => ({ partition, value: 'x'.repeat(10_000) }));
+  await pass(1_000);
+  await send([0], () => ({ value: 'last' }));
+  while (`${Buffer.from(records.at(-1).value)}` !== 'last') records.push(...(await read(1)));
+  expect(offsetsIn(records, 0)).toEqual(numbers(0, 81));
+  expect(fetchedBytes()).toBeGreaterThan(170 * BATCH_BYTES);
+});

@@ -1,5 +1,6 @@
 import type { FetchConnection } from '../client/consumer/fetch-connection.ts';
 import type { FetchControl, Fetcher } from '../client/consumer/fetcher.ts';
+import type { FetchedBatch } from '../client/consumer/lane.ts';
 import type { PartitionReader, ReaderLink } from '../client/consumer/partition-reader.ts';
 import type { Timer, Timers } from '../env/ports.ts';
 import type { FetchedPartition } from '../rpc/api/log-messages.ts';
@@ -16,6 +17,12 @@ const RESPONSE_TIMEOUT_MS = 1_000;
 const asReadSize = (bytes: number): number =>
   Math.min(READ_BYTES, Math.max(MIN_READ_BYTES, Math.ceil(bytes)));
 
+/** What a session expects until it has seen records. */
+export interface FirstFetch {
+  readonly limit: number;
+  readonly recordBytes: number;
+}
+
 interface Announcement {
   readonly connection: FetchConnection;
   readonly reader: PartitionReader | undefined;
@@ -30,8 +37,11 @@ interface Announcement {
  * records, so a near leader cannot starve a far one. `RecordCache` drives it.
  */
 export class FetchQueue implements FetchControl {
-  /** The turn of one partition. A leader fixes it when it is given a position. */
-  readonly maxPartitionBytes: number;
+  readonly maxPartitionBytes: number = READ_BYTES;
+  readonly #unaskedBytes: number;
+  /** The stored size of a record: in each partition's last batch, and in the last of all. */
+  readonly #recordBytes = new WeakMap<PartitionReader, number>();
+  #lastRecordBytes: number;
   #isRefetching = false;
   readonly #timers: Timers;
   readonly #fetcher: () => Fetcher;
@@ -45,8 +55,12 @@ export class FetchQueue implements FetchControl {
     | undefined;
   #lastRequested: { readonly reader: PartitionReader; endOffset: number } | undefined;
 
-  constructor(timers: Timers, fetcher: () => Fetcher, onRecords: () => void, turnBytes: number) {
-    this.maxPartitionBytes = asReadSize(turnBytes);
+  constructor(timers: Timers, fetcher: () => Fetcher, onRecords: () => void, first: FirstFetch) {
+    this.#unaskedBytes = Math.min(
+      SMALL_RESPONSE_BYTES,
+      asReadSize(first.limit * first.recordBytes),
+    );
+    this.#lastRecordBytes = first.recordBytes;
     this.#timers = timers;
     this.#fetcher = fetcher;
     this.#onRecords = onRecords;
@@ -68,7 +82,7 @@ export class FetchQueue implements FetchControl {
 
   /** Records that are sent unasked may arrive after the call, and be evicted again and again. */
   get announceAboveBytes(): number {
-    return this.isRefetching ? 1 : Math.min(SMALL_RESPONSE_BYTES, this.maxPartitionBytes);
+    return this.isRefetching ? 1 : this.#unaskedBytes;
   }
 
   /** Set while a leader's response is due. */
@@ -102,12 +116,14 @@ export class FetchQueue implements FetchControl {
     if (hasRecords) this.#onRecords();
   }
 
-  /**
-   * Requests the records of the oldest announcement, if there is one and no response is due.
-   *
-   * @param wantedBytes the leader adds further turns up to this size
-   */
-  requestNext(permit: Permit, wantedBytes: number): NeedsPermit | undefined {
+  /** Leaders count stored bytes, which may be a small part of the records' own size. */
+  learnSize({ reader, batch }: FetchedBatch): void {
+    this.#lastRecordBytes = batch.sizeInBytes / batch.recordCount;
+    this.#recordBytes.set(reader, this.#lastRecordBytes);
+  }
+
+  /** Requests about `limit` records of the oldest announcement, unless a response is due. */
+  requestNext(permit: Permit, limit: number): NeedsPermit | undefined {
     if (this.#awaited !== undefined) return undefined;
     this.#resume();
     for (const [nodeId, { connection, reader, link, bytes }] of this.#announcements) {
@@ -116,9 +132,10 @@ export class FetchQueue implements FetchControl {
       const neededBytes = Math.max(bytes, READ_BYTES);
       if (isCurrent && !permit.tryTake(neededBytes)) return { neededBytes };
       this.#announcements.delete(nodeId);
+      const recordBytes = (reader && this.#recordBytes.get(reader)) ?? this.#lastRecordBytes;
       // Also an outdated announcement holds up its stream until then. After an eviction only one
       // partition is fetched, as those behind it might be evicted unread every time.
-      connection.sendAnnounced(this.#isRefetching ? 0 : asReadSize(wantedBytes));
+      connection.sendAnnounced(this.#isRefetching ? 0 : asReadSize(limit * recordBytes));
       if (!isCurrent) continue;
       this.waitFor([reader]);
       break;

@@ -15,10 +15,7 @@ import { RecordCache, USUAL_LIMIT } from './records.ts';
 import { invalid } from './statuses.ts';
 
 const MAX_TOPICS = 1_000;
-/**
- * A new record waits for one turn of each partition with a backlog. So a turn is one response of
- * records this small.
- */
+/** A new record waits for what was fetched before it, so a member's first fetch is small. */
 const SMALL_RECORD_BYTES = 128;
 
 export function groupOf(call: Call, request: ConsumeRequest): Subject {
@@ -72,8 +69,8 @@ class GroupSource implements Source {
       clientId: caller.clientId || 'varve-consume',
     } as const;
     const settings = groupSettings(options, client.deps);
-    const turnBytes = (limit || USUAL_LIMIT) * SMALL_RECORD_BYTES;
-    this.#records = new RecordCache(node.env.timers, onRecords, turnBytes);
+    const first = { limit: limit || USUAL_LIMIT, recordBytes: SMALL_RECORD_BYTES };
+    this.#records = new RecordCache(node.env.timers, onRecords, first);
     const deps = { ...client.deps, logger, control: this.#records.queue };
     this.#driver = new GroupDriver(settings, options, node.env, deps);
     this.#batches = this.#driver.open({

@@ -7,14 +7,12 @@ import { RecordDecoder } from '../client/consumer/record-decoder.ts';
 import type { Timers } from '../env/ports.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
 import type { Record } from '../rpc/generated/varve/records/v1/records.ts';
-import { FetchQueue } from './fetch-queue.ts';
+import { FetchQueue, type FirstFetch } from './fetch-queue.ts';
 import type { NeedsPermit, Permit } from './large-responses.ts';
 
 export const USUAL_LIMIT = 500;
 /** A response ends with the record that passes this size. gRPC's clients take 4 MiB by default. */
 export const RESPONSE_BYTES: number = 1024 * 1024;
-/** Until a session has seen records, it takes them to be this large. */
-export const FIRST_RECORD_BYTES = 2048;
 const NO_HEADERS: Record['headers'] = [];
 
 /** At least what a record takes in a response. */
@@ -41,16 +39,10 @@ export class RecordCache {
   #next: FetchedBatch | undefined;
   /** The memory that the last response and the rest of its batch keep. */
   #responseBytes = 0;
-  /** The mean size of the records in the last response. */
-  #recordBytes = FIRST_RECORD_BYTES;
 
-  /**
-   * Call `attach` before any other use.
-   *
-   * @param turnBytes how much a leader reads of one partition before it goes on to the next
-   */
-  constructor(timers: Timers, onRecords: () => void, turnBytes: number) {
-    this.queue = new FetchQueue(timers, () => this.#fetcher, onRecords, turnBytes);
+  /** Call `attach` before any other use. */
+  constructor(timers: Timers, onRecords: () => void, first: FirstFetch) {
+    this.queue = new FetchQueue(timers, () => this.#fetcher, onRecords, first);
   }
 
   /** @param source gives the batches of `fetcher` */
@@ -67,16 +59,15 @@ export class RecordCache {
   /** The next records, or none until `changed`. An error is thrown after the records before it. */
   take(limit: number, permit: Permit): Record[] | NeedsPermit {
     const { queue } = this;
-    const wantedBytes = limit * this.#recordBytes;
     // Small writes may keep the cache from ever being empty, so a request does not wait for that.
-    const needs = queue.isConsumed ? queue.requestNext(permit, wantedBytes) : undefined;
+    const needs = queue.isConsumed ? queue.requestNext(permit, limit) : undefined;
     if (needs !== undefined || queue.response !== undefined) return needs ?? [];
     this.#permit = permit;
     const records = this.#pull(limit);
     this.#permit = undefined;
     if (records.length > 0) return records;
     if (this.#next !== undefined) return { neededBytes: responseBytesOf(this.#next) };
-    return queue.requestNext(permit, wantedBytes) ?? [];
+    return queue.requestNext(permit, limit) ?? [];
   }
 
   changed(): Promise<unknown> {
@@ -106,6 +97,7 @@ export class RecordCache {
     // A member may have lost the partition while the batch waited.
     const next = kept && kept.generation === kept.reader.generation ? kept : this.#source.take();
     if (next === undefined) return undefined;
+    this.queue.learnSize(next);
     if (!this.#permit!.tryTake(responseBytesOf(next))) {
       this.#next = next;
       return undefined;
@@ -131,7 +123,6 @@ export class RecordCache {
     }
     const last = records.at(-1);
     if (last === undefined && this.#failure !== undefined) throw this.#failure.error;
-    if (last !== undefined) this.#recordBytes = bytes / records.length;
     this.#responseBytes = bytes + ((last?.value ?? last?.key)?.buffer.byteLength ?? 0);
     return records;
   }

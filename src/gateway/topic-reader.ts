@@ -9,12 +9,14 @@ import { type Call, type ReadCall, TIMEOUT_MS } from './call.ts';
 import { CREDIT_BYTES } from './fetch-queue.ts';
 import type { NeedsPermit } from './large-responses.ts';
 import { LongPolls } from './long-polls.ts';
-import { FIRST_RECORD_BYTES, RecordCache } from './records.ts';
+import { RecordCache } from './records.ts';
 import type { Session } from './sessions.ts';
 import { loggerInto } from './warnings.ts';
 
 /** What a reader takes for each partition, at both ends of its streams. */
 const PARTITION_BYTES = 320;
+/** Many readers make only one call, so its fetch should fill the response. */
+const FIRST_RECORD_BYTES = 2048;
 
 export interface ReadStart {
   readonly topic: TopicMetadata;
@@ -84,7 +86,10 @@ export class TopicReader implements Session {
       client.deps,
     );
     this.#onResize = onResize;
-    this.#records = new RecordCache(env.timers, onResize, limit * FIRST_RECORD_BYTES);
+    this.#records = new RecordCache(env.timers, onResize, {
+      limit,
+      recordBytes: FIRST_RECORD_BYTES,
+    });
     const fetcher = new Fetcher(
       settings,
       env,

@@ -9,6 +9,7 @@ export class Announcements<Reader extends object> {
   /** What may still be sent without an announcement. */
   #freeBytes: number;
   #requestedBytes = 0;
+  #turnBytes = Number.POSITIVE_INFINITY;
   #isPulling = false;
   #announced: Reader | undefined;
   readonly #requested = new WeakSet<Reader>();
@@ -22,6 +23,11 @@ export class Announcements<Reader extends object> {
   /** The session reads nothing while an announcement waits for its request. */
   get isWaiting(): boolean {
     return this.#announced !== undefined;
+  }
+
+  /** The most bytes of one read: in pull mode, what the client has last asked for. */
+  get turnBytes(): number {
+    return this.#turnBytes;
   }
 
   /**
@@ -65,6 +71,7 @@ export class Announcements<Reader extends object> {
   /** The client requests the announced read, and others up to `bytes` in all. Returns its reader. */
   request(bytes = 0): Reader | undefined {
     this.#requestedBytes = bytes;
+    if (this.#isPulling && bytes > 0) this.#turnBytes = bytes;
     const reader = this.#announced;
     this.#announced = undefined;
     this.#freeBytes = this.#isPulling ? this.#thresholdBytes : Number.POSITIVE_INFINITY;

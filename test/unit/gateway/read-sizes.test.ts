@@ -1,25 +1,33 @@
+import { hash } from 'node:crypto';
 import { expect, test, vi } from 'vitest';
 import { FetchQueue } from '../../../src/gateway/fetch-queue.ts';
 import { RecordCache } from '../../../src/gateway/records.ts';
 import { gatewayWorld, numbers } from './gateway-world.ts';
 
-async function withBacklog({ partitions = 1, batches, each = 100, bytes = 100, settings = {} }) {
+async function withBacklog({
+  partitions = 1,
+  batches,
+  each = 100,
+  bytes = 100,
+  settings = {},
+  compression = 'none',
+}) {
   const world = await gatewayWorld(partitions, { nodes: 1, settings });
-  const producer = world.root.producer({ batchBytes: 2 ** 19 });
-  const value = Buffer.alloc(bytes);
+  const producer = world.root.producer({ batchBytes: 2 ** 19, compression });
   const records = numbers(partitions * each).map((at) => ({
     topic: 't',
-    value,
+    // Compresses to about a tenth.
+    value: Buffer.concat([hash('md5', at, 'buffer')], bytes),
     partition: at % partitions,
   }));
   for (const _ of numbers(batches)) await world.run(producer.sendBatch(records));
   return world;
 }
 
-test.for([100, 500])(
-  "with a limit of %i, a quiet topic's record waits for one round of turns",
-  async (limit) => {
-    const { ask, run, admin } = await withBacklog({ partitions: 4, batches: 100 });
+test.for([{ limit: 100 }, { limit: 500 }, { limit: 500, compression: 'gzip', bytes: 1_000 }])(
+  "a quiet topic's record waits for one round of turns: %o",
+  async ({ limit, ...backlog }) => {
+    const { ask, run, admin } = await withBacklog({ partitions: 4, batches: 100, ...backlog });
     await run(admin.createTopic({ name: 'quiet', partitionCount: 1 }));
     const request = { topics: ['t', 'quiet'], limit };
     let response = await ask('consume', request);
@@ -35,7 +43,7 @@ test.for([100, 500])(
   },
 );
 
-test('large records get several turns in one fetch', async () => {
+test('large records get large fetches', async () => {
   const { drain } = await withBacklog({ batches: 50, each: 4, bytes: 10_000 });
   using fetches = vi.spyOn(FetchQueue.prototype, 'waitFor');
   expect((await drain('consume')).values).toHaveLength(200);

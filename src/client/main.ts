@@ -180,6 +180,7 @@ export type {
 } from './api/event-store.ts';
 export type {
   ErrorChoice,
+  ErrorResult,
   GroupConsumer,
   GroupConsumerOptions,
   Handler,

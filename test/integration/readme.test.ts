@@ -362,7 +362,7 @@ test.concurrent('the programs of the guides on records run in their order', asyn
     expect.stringMatching(/^\d 0 \{ total: 12 \}\n$/),
     'mail for { total: 12 }\n',
     'shipped { total: 12 }\n',
-    'gave up on { total: 12 } (TypeError: the order has no card)\n',
+    'gave up on { total: 12 } (Error: the order has no card)\n',
     '{ total: 12 }\nup to date\n',
     "Map(1) { 'o-17' => 1 }\n",
   ]);

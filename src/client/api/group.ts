@@ -74,11 +74,7 @@ export interface RunOptions<R = ConsumerRecord<unknown, unknown>> {
    * Called when a handler has thrown or timed out; `attempt` counts from 1. Return `'retry'` to run
    * the record again after a backoff, or `'skip'` to pass it. Anything else ends `run` with the error.
    */
-  onError?(
-    error: unknown,
-    record: R,
-    context: { readonly attempt: number },
-  ): ErrorChoice | Promise<ErrorChoice>;
+  onError?(error: unknown, record: R, context: { readonly attempt: number }): ErrorResult;
 }
 
 /** The second argument of a handler. */
@@ -192,3 +188,9 @@ export interface GroupConsumer<K extends Serialization = 'bytes', V extends Seri
 
 /** What `onError` of `run` returns. */
 export type ErrorChoice = 'retry' | 'skip' | undefined;
+
+/**
+ * An {@link ErrorChoice}, or a promise of one. TypeScript infers `string` for an `async` function
+ * that always makes the same choice, so a promised text is checked only when it is returned.
+ */
+export type ErrorResult = ErrorChoice | Promise<string | undefined>;

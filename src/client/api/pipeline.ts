@@ -1,5 +1,5 @@
 import type { CloseOptions, Running } from './calls.ts';
-import type { ErrorChoice, GroupConsumerOptions, HandlerContext, RunOptions } from './group.ts';
+import type { ErrorResult, GroupConsumerOptions, HandlerContext, RunOptions } from './group.ts';
 import type { ProducerOptions } from './producer.ts';
 import type { ConsumerRecord, ProducerRecord } from './records.ts';
 import type { InputOf, OutputOf, Serialization } from './serialization.ts';
@@ -23,7 +23,7 @@ export interface PipelineOptions<
       PipelineOutput<InputOf<OutK>, InputOf<OutV>>,
       'send'
     >,
-  ): ErrorChoice | Promise<ErrorChoice>;
+  ): ErrorResult;
   /**
    * The pause between two transactions, in ms; 100 by default. Readers get the results about this
    * much later.

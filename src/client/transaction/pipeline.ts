@@ -1,4 +1,4 @@
-import type { ErrorChoice, HandlerContext } from '../api/group.ts';
+import type { ErrorResult, HandlerContext } from '../api/group.ts';
 import type { Pipeline, PipelineHandler, PipelineOutput } from '../api/pipeline.ts';
 import type { AnyRecord, ClientEnv } from '../client-env.ts';
 import { DecodeRetries } from '../consumer/decode-retries.ts';
@@ -152,12 +152,12 @@ export class RunningPipeline {
   /** Calls `onError`. What it sends for a skipped record becomes the result of that record. */
   async #ask(
     record: AnyRecord,
-    onError: (send: Output['send']) => ErrorChoice | Promise<ErrorChoice>,
-  ): Promise<ErrorChoice> {
+    onError: (send: Output['send']) => ErrorResult,
+  ): Promise<string | undefined> {
     // Undefined if the handler has closed the pipeline.
     const held = this.#driver.state.held.get(record.topic, record.partition);
     const out = new Output(new AbortController(), this.#transactor.outbox, this.#env);
-    let choice: ErrorChoice;
+    let choice: string | undefined;
     try {
       choice = await onError(out.send);
     } finally {

@@ -102,7 +102,8 @@ export class HandlerPool {
     const { record, job, attempt } = call;
     try {
       const choice = await runInScope(call, () => onError(error, record, { attempt }));
-      if (choice !== 'retry' && choice !== 'skip') return this.#fail(call, error);
+      if (choice !== 'retry' && choice !== 'skip')
+        throw typeof choice === 'string' ? wrongChoice(choice, error) : error;
       call.held.cancelBegin(job.offset);
       // Meanwhile the partition may have gone to another member.
       if (call.isGivenUp) return 'unfinished';
@@ -148,6 +149,13 @@ export class HandlerPool {
     return () => timer.cancel();
   }
 }
+
+const wrongChoice = (choice: string, cause: unknown): VarveError =>
+  new VarveError(
+    'INVALID_ARGUMENT',
+    `\`onError\` has returned ${JSON.stringify(choice)}; return 'retry', 'skip', or nothing to end \`run\``,
+    { cause },
+  );
 
 export const placeOfRecord = ({ topic, partition, offset }: AnyRecord): object => ({
   topic,

@@ -1,18 +1,24 @@
 import { TURN_RECORDS } from '../../consumer/consumer-pullers.ts';
 import type { HeldPartition } from '../held-partition.ts';
 import { JobScheduler } from './job-scheduler.ts';
-import { type Job, PartitionJobs } from './partition-jobs.ts';
+import { type Job, PartitionJobs, type Usage } from './partition-jobs.ts';
 import type { RunSettings } from './run-options.ts';
 
 /** The most jobs that wait in one partition, and in all. */
 const PARTITION_JOBS = 4_096;
 const MEMBER_JOBS = 32_768;
-/** Partitions with many waiting jobs leave the rest of the member's limits to the others. */
-const BACKLOG_SHARE = 3 / 4;
+/**
+ * A partition may use so many times what is free of the member's limits. One alone then takes three
+ * quarters, and many stalled ones still leave some to the next.
+ */
+const TIMES_FREE = 3;
+/** Large records can take that rest, too. So the partitions divide this part on top. */
+const GUARANTEED_SHARE = 1 / 8;
 
 export interface JobQueueDeps {
   /** The most bytes of waiting records. */
   readonly maxBytes: number;
+  partitionCount(): number;
   /** Whether commits list the records that were finished out of order. */
   storesGaps(): boolean;
   /** False postpones a job until the next `review`. */
@@ -29,8 +35,8 @@ export interface JobQueueDeps {
  */
 export class JobQueue {
   /**
-   * How many more asynchronous decodes may run. A partition begins one only while it has fewer than
-   * that, so one whose decodes fail or hang takes at most half of what the others have left.
+   * How many more asynchronous decodes may run. A partition that has some begins another only while
+   * it has fewer than that. So if they fail or hang, it takes at most half of what is left.
    */
   freeDecodes: number;
   readonly #settings: RunSettings;
@@ -39,8 +45,7 @@ export class JobQueue {
   readonly #partitions = new Map<HeldPartition, PartitionJobs>();
   /** Partitions that are blocked only by the member's limits. */
   readonly #crowdedOut = new Set<PartitionJobs>();
-  #waitingCount = 0;
-  #waitingBytes = 0;
+  readonly #waiting: Usage = { count: 0, bytes: 0 };
   #viewedBytes = 0;
 
   constructor(settings: RunSettings, deps: JobQueueDeps) {
@@ -56,7 +61,6 @@ export class JobQueue {
 
   /** Beyond the member's limits, even an empty partition reads only if handlers may need that. */
   get isFull(): boolean {
-    if (this.freeDecodes === 0) return true;
     return this.#scheduler.readyPartitions >= this.#settings.concurrency && this.#usedShare >= 1;
   }
 
@@ -75,7 +79,7 @@ export class JobQueue {
    */
   add(jobs: PartitionJobs, offset: number, bytes: number, buffer: ArrayBufferLike): Job {
     const job = jobs.add(offset, bytes);
-    this.#countWaiting(job, 1);
+    this.#charge(job, true);
     if (jobs.viewed === undefined && this.#viewedBytes < 2 * this.#deps.maxBytes) {
       jobs.viewed = buffer;
       this.#viewedBytes += buffer.byteLength;
@@ -91,7 +95,7 @@ export class JobQueue {
   }
 
   setReady(job: Job): void {
-    this.#scheduler.add(job, this.#waitingCount);
+    this.#scheduler.add(job, this.#waiting.count);
   }
 
   /** The job for a free handler. It counts as running. */
@@ -104,7 +108,8 @@ export class JobQueue {
       }
       job.state = 'running';
       job.partition.runningCount++;
-      this.#countWaiting(job, -1);
+      // A retry will probably wait again, so nothing may take its place.
+      if (job.retryTimer === undefined) this.#charge(job, false);
       this.update(job.partition);
       if (this.#crowdedOut.size > 0) this.#offerRoom();
       return job;
@@ -116,14 +121,14 @@ export class JobQueue {
   suspend(job: Job): void {
     job.state = 'waiting';
     job.partition.runningCount--;
-    this.#countWaiting(job, 1);
+    this.#charge(job, true);
   }
 
   /** The job has run, or was never admitted. */
   remove(job: Job): void {
     const { partition } = job;
     if (job.state === 'running') partition.runningCount--;
-    else this.#countWaiting(job, -1);
+    this.#charge(job, false);
     this.#endView(job);
     const next = partition.remove(job);
     if (next !== undefined) this.setReady(next);
@@ -162,28 +167,33 @@ export class JobQueue {
   }
 
   get #usedShare(): number {
-    return Math.max(this.#waitingCount / MEMBER_JOBS, this.#waitingBytes / this.#deps.maxBytes);
+    return this.#shareOf(this.#waiting);
+  }
+
+  #shareOf({ count, bytes }: Usage): number {
+    return Math.max(count / MEMBER_JOBS, bytes / this.#deps.maxBytes);
   }
 
   #wantsMore(jobs: PartitionJobs): boolean {
-    const waiting = jobs.size - jobs.runningCount;
-    if (waiting > 0 && !this.#hasRoom(jobs, waiting)) return false;
+    if (jobs.waiting.count > 0 && !this.#hasRoom(jobs)) return false;
     if (this.#deps.storesGaps()) return jobs.window.isOpen(jobs);
     // All that follows the first unfinished record is repeated after a rebalance.
     const ahead = jobs.addedCount - (jobs.oldest?.serial ?? jobs.addedCount);
     return ahead < Math.max(PARTITION_JOBS, this.#settings.concurrency);
   }
 
-  #hasRoom(jobs: PartitionJobs, waiting: number): boolean {
-    const { concurrency, order } = this.#settings;
+  #hasRoom(jobs: PartitionJobs): boolean {
+    const { order } = this.#settings;
     const room = Math.min(
       TURN_RECORDS - jobs.ready.size - jobs.postponed.length,
-      (order === 'partition' ? TURN_RECORDS : PARTITION_JOBS) - waiting,
+      (order === 'partition' ? TURN_RECORDS : PARTITION_JOBS) - jobs.waiting.count,
     );
     // A blocked partition goes on only when that is worth a turn.
     if (room <= (jobs.held.isBlocked ? TURN_RECORDS / 2 : 0)) return false;
     if (jobs.decoding.size >= Math.max(1, this.freeDecodes)) return false;
-    if (this.#usedShare < (waiting > concurrency + TURN_RECORDS ? BACKLOG_SHARE : 1)) return true;
+    const own = this.#shareOf(jobs.waiting);
+    if (own < TIMES_FREE * (1 - this.#usedShare)) return true;
+    if (own * this.#deps.partitionCount() < GUARANTEED_SHARE) return true;
     this.#crowdedOut.add(jobs);
     return false;
   }
@@ -197,14 +207,21 @@ export class JobQueue {
   #removeWaiting(jobs: PartitionJobs): void {
     for (const job of jobs.removeWaiting()) {
       job.retryTimer?.cancel();
-      this.#countWaiting(job, -1);
+      this.#charge(job, false);
       this.#endView(job);
     }
   }
 
-  #countWaiting({ bytes }: Job, sign: 1 | -1): void {
-    this.#waitingCount += sign;
-    this.#waitingBytes += sign * bytes;
+  /** Counts the job against the limits, or no longer. */
+  #charge(job: Job, isCharged: boolean): void {
+    if (job.isCharged === isCharged) return;
+    job.isCharged = isCharged;
+    const sign = isCharged ? 1 : -1;
+    const { waiting } = job.partition;
+    waiting.count += sign;
+    waiting.bytes += sign * job.bytes;
+    this.#waiting.count += sign;
+    this.#waiting.bytes += sign * job.bytes;
   }
 
   #endView({ isView, partition }: Job): void {

@@ -13,6 +13,12 @@ interface KeyChain {
   length: number;
 }
 
+/** What waiting jobs use of the limits. */
+export interface Usage {
+  count: number;
+  bytes: number;
+}
+
 /** A record on its way through `run`. */
 export class Job {
   readonly partition: PartitionJobs;
@@ -25,6 +31,9 @@ export class Job {
   record: AnyRecord | Unreadable | undefined;
   /** Its bytes lie in `PartitionJobs.viewed`. */
   isView = false;
+  /** It counts in `PartitionJobs.waiting`. */
+  isCharged = false;
+  /** Set from its first backoff on. */
   retryTimer: Timer | undefined;
   chain: KeyChain | undefined;
   nextOfKey: Job | undefined;
@@ -49,6 +58,7 @@ export class Job {
 export class PartitionJobs {
   readonly held: HeldPartition;
   readonly window: CommitWindow = new CommitWindow();
+  readonly waiting: Usage = { count: 0, bytes: 0 };
   /** Jobs that are being decoded, and those behind them. They join their keys in order. */
   decoding: Fifo<Job> = new Fifo();
   /** Jobs that wait only for a handler. */

@@ -57,6 +57,7 @@ export class RecordRunner implements View {
     this.#pacer = new ReadPacer(settings.concurrency, env.timers, () => this.#wake());
     this.#queue = new JobQueue(settings, {
       maxBytes: fetching.prefetchBytes,
+      partitionCount: () => driver.state.held.all.length,
       storesGaps: () => driver.commits.storesGaps,
       mayStart,
       unblock: (held) => driver.fetcher.unblock(held),

@@ -38,6 +38,7 @@ test('a retry keeps its key, frees its slot, and backs off up to 30 s', async ()
 
 test.each([
   ['returns nothing', () => {}, 'broken'],
+  ['mistypes', async () => 'skp', expect.stringContaining('`onError` has returned "skp"')],
   ['throws', () => Promise.reject(new Error('no dead letter')), 'no dead letter'],
 ])('run ends, and the record comes again, if onError %s', async (_, onError, message) => {
   const { join, pass, failure } = await withKeys('aa');

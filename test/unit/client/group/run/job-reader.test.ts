@@ -51,20 +51,22 @@ test.each([
   ['fail', () => Promise.reject(new Error('down'))],
   ['hang', () => new Promise(() => {})],
 ])('partitions whose decodes %s leave the others theirs', async (_, broken) => {
-  const { send, join, pass } = await groupWorld(4);
-  await send(numbers(0, 300), (at) => ({ partition: at % 3 }));
+  const { send, join, pass } = await groupWorld(13);
+  await send(numbers(0, 300), (at) => ({ partition: at % 12 }));
   let attempts = 0;
+  const begun = new Set();
   const value = decodedBy(async (at) => {
-    if (at < 300) return broken();
+    if (at < 300) return begun.add(at) && broken();
     // A short failure must not wait for the time of the others, either.
     if (++attempts === 1) throw new Error('down');
   });
   let handled = 0;
   void join({ value }).run(() => handled++);
   await pass(2_000);
-  await send(numbers(300, 400), () => ({ partition: 3 }));
+  await send(numbers(300, 400), () => ({ partition: 12 }));
   await pass(1_000);
   expect(handled).toBe(100);
+  expect(begun.size).toBeLessThanOrEqual(2 * 16 + 12);
 });
 
 test('all records before an unreadable one are handled, and none after it', async () => {

@@ -91,6 +91,31 @@ test.each(['none', 'gzip'])(
   },
 );
 
+test.each([1_000, 4_000, 12_000])(
+  "a topic's retries of %i bytes leave room for a healthy topic, also past its own failing key",
+  async (bytes) => {
+    const { cluster, send, join, sleep, pass } = await groupWorld(12);
+    await cluster.addTopic('healthy');
+    for (const round of numbers(0, 40_000 / bytes))
+      await send(numbers(0, 48), (at) => ({
+        partition: at % 12,
+        key: `${round}.${at}`,
+        value: 'x'.repeat(bytes),
+      }));
+    let handled = 0;
+    const options = { topics: ['t', 'healthy'], key: 'string', value: 'bytes', prefetchBytes: 1e6 };
+    void join(options).run({ onError: () => 'retry' }, async ({ topic, key }) => {
+      if (topic === 't' || key === '0') throw new Error('down');
+      await sleep(20);
+      handled++;
+    });
+    await pass(3_000);
+    await send(numbers(0, 1_004), (at) => ({ topic: 'healthy', key: `${at >> 2}` }));
+    await pass(2_000);
+    expect(handled).toBe(1_000);
+  },
+);
+
 test('a partition stops where its commit is full, so the next owner repeats nothing', async () => {
   const { send, join, pass, run } = await groupWorld();
   const random = new SimulatedRandom(1);

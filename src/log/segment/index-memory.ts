@@ -5,6 +5,10 @@ const KIND = 'segment-indexes';
 /** Thinning is not undone, so indexes keep this share when other caches grow for a while. */
 const KEPT_SHARE = 0.25;
 
+/** Whether these indexes give way when the pool is full. */
+export const mustThin = (pool: StatePool, indexes: SegmentIndexes): boolean =>
+  indexes.canThin && pool.cacheShareOf(KIND) > KEPT_SHARE;
+
 /**
  * The holder of a segment's indexes, which give way by losing half their entries.
  *
@@ -20,7 +24,7 @@ export const indexHolder = (
   isCache: true,
   giveWay() {
     const current = indexes();
-    if (!current?.canThin || pool.cacheShareOf(KIND) <= KEPT_SHARE) return 0;
+    if (!current || !mustThin(pool, current)) return 0;
     thin();
     return current.memoryBytes / 2;
   },

@@ -1,3 +1,4 @@
+import { Semaphore } from '../../env/concurrency.ts';
 import type { File, FileSystem } from '../../env/ports.ts';
 import type { StateHolder, StatePool } from '../../model/state-budget.ts';
 import { IndexMismatchError } from '../disk/disk-health.ts';
@@ -5,9 +6,12 @@ import type { SegmentIndexes } from '../format/segment-indexes.ts';
 import type { Damage } from '../format/segment-inspection.ts';
 import type { LogReports } from '../log-reports.ts';
 import { loadIndexes, rebuildIndexes } from './index-files.ts';
-import { indexHolder } from './index-memory.ts';
+import { indexHolder, mustThin } from './index-memory.ts';
 import { ReadEnds } from './read-ends.ts';
 import type { Segment } from './segment.ts';
+
+/** Indexes are read whole, up to 20 MiB, and only then thinned to fit the budget. */
+const LOADS_AT_A_TIME = 4;
 
 /** A segment that is open for reading. Valid only inside the callback of `use`. */
 export interface OpenSegment {
@@ -45,6 +49,7 @@ export class SegmentReaders {
   readonly #reporter: LogReports;
   /** Least recently used first. */
   readonly #entries = new Map<Segment, Entry>();
+  readonly #loads = new Semaphore(LOADS_AT_A_TIME);
 
   constructor(settings: SegmentReadersSettings, files: FileSystem, reporter: LogReports) {
     this.#settings = settings;
@@ -138,8 +143,15 @@ export class SegmentReaders {
       this.charge(segment);
     };
     const thin = (): void => take({ ...entry.open!, indexes: entry.open!.indexes.thinned() });
-    const holder = indexHolder(this.#settings.pool, () => entry.open?.indexes, thin);
-    const entry: Entry = { opened: opening.then(take), holder, users: 0, isRetired: false };
+    const { pool } = this.#settings;
+    const holder = indexHolder(pool, () => entry.open?.indexes, thin);
+    const opened = opening.then((open) => {
+      take(open);
+      // Many segments may be opened before the pool evicts.
+      while (segment.indexes === null && pool.freeBytes < 0 && mustThin(pool, entry.open!.indexes))
+        thin();
+    });
+    const entry: Entry = { opened, holder, users: 0, isRetired: false };
     return entry;
   }
 
@@ -173,7 +185,9 @@ export class SegmentReaders {
     try {
       const ends = new ReadEnds();
       if (segment.indexes !== null) return { file, indexes: segment.indexes, ends };
-      const loaded = await loadIndexes(this.#files, segment, file, indexIntervalBytes);
+      const loaded = await this.#loads.run(() =>
+        loadIndexes(this.#files, segment, file, indexIntervalBytes),
+      );
       this.#reportDamages(segment, loaded.damages);
       if (loaded.problem !== null) this.#adopt(segment, loaded.indexes, loaded.problem);
       return { file, indexes: loaded.indexes, ends };

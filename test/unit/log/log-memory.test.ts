@@ -60,6 +60,26 @@ describe('the indexes of segments', () => {
     expect(await world.run(Array.fromAsync(verifyFolder(world.env.files, FOLDER)))).toEqual([]);
   });
 
+  it('stay within the budget when many closed segments are read at once', async () => {
+    const world = new LogWorld(3);
+    world.topicConfig = { ...smallTopic, segmentBytes: 1e6, indexIntervalBytes: 0 };
+    await world.start();
+    for (let at = 0; at < 4000; at++) {
+      world.append(makeBatch({ timestampMs: timeOf(at) }));
+      if (at % 200 === 199) world.log.roll();
+    }
+    world.config = { ...world.config, openSegmentsMax: 20 };
+    world.limits = { offHeapBytes: 10_000 };
+    await world.restartCleanly();
+    let mostBytes = 0;
+    const reads = Array.from({ length: 20 }, async (_, segment) => {
+      await world.log.read(offset(200 * segment + 100), 1, world.log.logEndOffset);
+      mostBytes = Math.max(mostBytes, usedBy(world, 'segment-indexes'));
+    });
+    await world.run(Promise.all(reads));
+    expect(mostBytes).toBeLessThan(12_000);
+  });
+
   it.each(['active', 'closed'])(
     'fit less memory after a restart, and can be truncated: %s',
     async (kind) => {

@@ -140,7 +140,7 @@ export const logSettings: SettingGroup<LogConfig> = {
     key: 'log.producer.snapshot.bytes',
     default: 64 * MIB,
     min: 1,
-    doc: 'After so many appended bytes the producers of a partition are saved, so that after a crash little more than this is read for them.',
+    doc: 'After so many appended bytes, or 65,536 batches, the producers of a partition are saved, so that after a crash little more than this is read for them.',
   }),
   cleanerDedupeBufferBytes: setting.bytes({
     key: 'log.cleaner.dedupe.buffer.size',

@@ -22,6 +22,7 @@ import { DiskProbe } from './disk/disk-probe.ts';
 import { DiskSpace } from './disk/disk-space.ts';
 import { RetiredFolders } from './disk/retired-folders.ts';
 import { retryingFiles } from './disk/retrying-files.ts';
+import { ScratchFiles } from './disk/scratch-files.ts';
 import { StallWatch } from './disk/stall-watch.ts';
 import type { CleanStop, LogCheckpoint } from './format/checkpoints.ts';
 import { retiredFolder } from './format/file-names.ts';
@@ -193,6 +194,7 @@ export class LogDirectory {
       config,
       budget: ports.budget,
       keyWork: newKeyWork(),
+      scratch: new ScratchFiles(path, { files, timers, reporter }),
       space,
       removeDamagedCopy: (topicId, partition) =>
         this.#retired.removeDamaged(
@@ -526,7 +528,7 @@ export class LogDirectory {
     const close = (log: Log) => log.close({ isInHurry: clock.monotonicMs() > hurryAtMs });
     try {
       await forEachLimited(logs, CLOSED_AT_A_TIME, (log) =>
-        log.producers.size > MANY_PRODUCERS ? crowded.run(() => close(log)) : close(log),
+        log.producerCount > MANY_PRODUCERS ? crowded.run(() => close(log)) : close(log),
       );
       await this.#retired.settled();
       // Last, so that a crash before this point counts as an unclean stop.
@@ -539,6 +541,8 @@ export class LogDirectory {
       await this.#shared.journal.abandon();
       // A disk failure was already reported.
       if (this.failure === null) throw error;
+    } finally {
+      await this.#shared.scratch.close();
     }
   }
 

@@ -4,6 +4,7 @@ import type { StateBudget } from '../model/state-budget.ts';
 import type { KeyWork } from './derived/key-work.ts';
 import type { DiskHealth } from './disk/disk-health.ts';
 import type { DiskSpace } from './disk/disk-space.ts';
+import type { ScratchFiles } from './disk/scratch-files.ts';
 import type { StallWatch } from './disk/stall-watch.ts';
 import type { LogConfig } from './log-config.ts';
 import type { LogReports } from './log-reports.ts';
@@ -29,6 +30,7 @@ export interface LogShared {
   readonly config: LogConfig;
   readonly budget: StateBudget;
   readonly keyWork: KeyWork;
+  readonly scratch: ScratchFiles;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;

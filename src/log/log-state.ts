@@ -230,7 +230,7 @@ export class LogState {
 export const newDerived = (
   identity: LogIdentity,
   topicConfig: TopicLogConfig,
-  { config, budget, keyWork, clock, files, timers, random, reporter }: LogShared,
+  { config, budget, keyWork, scratch, clock, files, timers, random, reporter }: LogShared,
 ): DerivedStates =>
   new DerivedStates({
     ...identity,
@@ -238,6 +238,7 @@ export const newDerived = (
     config,
     budget,
     keyWork,
+    scratch,
     clock,
     files,
     timers,

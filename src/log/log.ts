@@ -28,11 +28,7 @@ import {
 import { DerivedKeys } from './derived/keys/derived-keys.ts';
 import type { KeyIndex } from './derived/keys/key-index.ts';
 import { DerivedProducers } from './derived/producers/derived-producers.ts';
-import type {
-  KnownProducer,
-  ProducerBounds,
-  ProducerTable,
-} from './derived/producers/producer-table.ts';
+import type { KnownProducer, ProducerTable } from './derived/producers/producer-table.ts';
 import type { OpenTransaction } from './derived/producers/transaction-index.ts';
 import { BadSectorError } from './disk/bad-sectors.ts';
 import { LogCorruptError, StorageError } from './disk/disk-health.ts';
@@ -171,12 +167,14 @@ export class Log {
     return this.#state.derived.get(DerivedKeys).index;
   }
 
-  /** The idempotent producers that the log remembers. */
-  get producers(): Pick<
-    ProducerTable,
-    typeof Symbol.iterator | 'size' | 'note' | keyof ProducerBounds
-  > {
+  /** The idempotent producers that the log has in memory. */
+  get producers(): Pick<ProducerTable, typeof Symbol.iterator | 'size' | 'note' | 'retryHorizon'> {
     return this.#state.producers.table;
+  }
+
+  /** With those that are parked on the disk. */
+  get producerCount(): number {
+    return this.#state.derived.get(DerivedProducers).count;
   }
 
   producer(id: ProducerId): KnownProducer | undefined {
@@ -576,8 +574,6 @@ export class Log {
     const isOut = this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null || this.isDamaged;
     const { config } = this.#state;
     if (isOut || !(isCompacted(config) || config.keyIndex === 'events')) return null;
-    // Other replicas may need the headers of the batches whose producers this one has shed.
-    if (nowMs < this.producers.incompleteUntilMs) return null;
     if (isActiveSegmentDue(this.#state, this.#state.config, nowMs)) {
       this.roll();
       // A segment is compacted only once it is flushed, and a test's skip gives only one pass.

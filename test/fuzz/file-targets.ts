@@ -8,7 +8,6 @@ import { NodeRandom } from '../../src/env/node-random.ts';
 import {
   decodeKafkaProducers,
   decodeOwnProducers,
-  encodeProducers,
 } from '../../src/log/derived/producers/producer-snapshot.ts';
 import { LogCorruptError, StorageError } from '../../src/log/disk/disk-health.ts';
 import { IdentityError, openIdentity } from '../../src/log/disk/identity.ts';
@@ -66,6 +65,7 @@ import type { Entry } from '../../src/raft/entry.ts';
 import { indexFormat, keysFormat } from '../../src/tier/format/chunk.ts';
 import { emptyRoot, pageFormat, rootFormat } from '../../src/tier/format/manifest.ts';
 import { registrationRecord } from '../support/broker-registration.ts';
+import { encodeProducers } from '../support/producer-snapshots.ts';
 import type { Target } from './target.ts';
 
 const random = new NodeRandom();

@@ -3,6 +3,7 @@ import type { BatchView } from '../../records/batch-view.ts';
 import { emptiedBatch, rebuildBatch } from '../../records/rebuild-batch.ts';
 import { RecordCursor, recordsOf } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
+import type { PinnedBatches } from '../derived/derived-state.ts';
 import type { OffsetMap } from './offset-map.ts';
 
 /** What one pass of compaction knows. */
@@ -22,8 +23,7 @@ export interface CleaningRules {
    * because some clients fetch the same offset for ever if no record follows it.
    */
   readonly lastOffset: number;
-  /** The last offsets of the batches whose headers must stay; see `DerivedState.pinnedBatches`. */
-  readonly pinnedBatches: ReadonlySet<number>;
+  readonly pinnedBatches: PinnedBatches;
   isAborted(batch: BatchView): boolean;
   /** Names records that go, whatever their keys. */
   isRemoved?(offset: number): boolean;

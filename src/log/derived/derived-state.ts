@@ -2,6 +2,7 @@ import type { Clock, FileSystem, Random, Timers } from '../../env/ports.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { StateBudget } from '../../model/state-budget.ts';
 import type { BatchView } from '../../records/batch-view.ts';
+import type { ScratchFiles } from '../disk/scratch-files.ts';
 import type { OffsetFileSuffix } from '../format/file-names.ts';
 import type { LeaderEpochs } from '../format/leader-epochs.ts';
 import type { LogConfig } from '../log-config.ts';
@@ -19,7 +20,7 @@ import type { Snapshot } from './snapshot-files.ts';
 export interface DerivedState {
   /** Takes in the next batch, which has its offsets. Throws `CorruptError` for a bad batch. */
   apply(batch: BatchView, nowMs: number): void;
-  /** Encodes the state after the last batch that was applied. */
+  /** Captures the state after the last batch that was applied. It can be encoded after `stop`. */
   snapshot(): Snapshot;
   /** Whether it needs a snapshot although little was appended. Each check of retention asks. */
   readonly wantsSnapshot?: boolean;
@@ -36,8 +37,7 @@ export interface DerivedState {
   truncate(rest: RemainingLog): Promise<void>;
   /** Drops what is too old. Each check of retention calls it. */
   expire?(nowMs: number): void;
-  /** The last offsets of the batches whose headers compaction must keep for a rebuild. */
-  pinnedBatches?(): Iterable<Offset>;
+  pinnedBatches?(): PinnedBatches;
   /**
    * Whether a file in the log's folder is its own and of no more use. Recovery removes such files.
    */
@@ -49,6 +49,11 @@ export interface DerivedState {
   start?(log: LiveLog): void;
   /** Ends that work. Afterwards the state touches no file, and is not charged to the budget. */
   stop?(): Promise<void>;
+}
+
+/** The batches whose headers compaction must keep for a rebuild. */
+export interface PinnedBatches {
+  has(lastOffset: number): boolean;
 }
 
 /** An open log. `Log` documents these. */
@@ -88,6 +93,7 @@ export interface DerivedContext extends LogIdentity {
   readonly config: LogConfig;
   readonly budget: StateBudget;
   readonly keyWork: KeyWork;
+  readonly scratch: ScratchFiles;
   readonly clock: Clock;
   readonly files: FileSystem;
   readonly timers: Timers;

@@ -7,6 +7,7 @@ import type {
   DerivedState,
   LiveLog,
   Loaded,
+  PinnedBatches,
   RemainingLog,
   SnapshotRange,
 } from './derived-state.ts';
@@ -115,7 +116,8 @@ export class DerivedStates {
     for (const state of this.#states) state.expire?.(nowMs);
   }
 
-  pinnedBatches(): Set<Offset> {
-    return new Set(this.#states.flatMap((state) => [...(state.pinnedBatches?.() ?? [])]));
+  pinnedBatches(): PinnedBatches {
+    const pinned = this.#states.flatMap((state) => state.pinnedBatches?.() ?? []);
+    return { has: (lastOffset) => pinned.some((each) => each.has(lastOffset)) };
   }
 }

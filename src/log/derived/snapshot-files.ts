@@ -3,8 +3,11 @@ import { swapFile } from '../../env/replace-file.ts';
 import type { Offset } from '../../model/ids.ts';
 import { type OffsetFileSuffix, offsetFile } from '../format/file-names.ts';
 
-/** The files that hold derived state at one offset. */
-export type Snapshot = readonly { readonly suffix: OffsetFileSuffix; readonly bytes: Uint8Array }[];
+/** The files that hold derived state at one offset, whenever they are encoded. */
+export type Snapshot = readonly {
+  readonly suffix: OffsetFileSuffix;
+  encode(): Promise<Uint8Array>;
+}[];
 
 /**
  * Writes the files of a snapshot. They are never changed in place: after retention has deleted the
@@ -17,7 +20,7 @@ export async function saveSnapshot(
   at: Offset,
   snapshot: Snapshot,
 ): Promise<void> {
-  for (const { suffix, bytes } of snapshot) {
-    await swapFile(files, folder, offsetFile(at, suffix), bytes);
+  for (const { suffix, encode } of snapshot) {
+    await swapFile(files, folder, offsetFile(at, suffix), await encode());
   }
 }

@@ -120,6 +120,7 @@ export class LogLoader {
     this.#retired.holdUntil(renamed.promise);
     const folders: { name: string; topicPartition: TopicPartition }[] = [];
     const names = await files.list(path);
+    await this.#shared.scratch.removeLeftOvers(names);
     this.#truncatedTails = await TruncatedTails.open(files, path, names);
     if (journal.torn !== null) await this.#truncatedTails.note(ALL_LOGS);
     for (const name of names) {

@@ -5,12 +5,15 @@ import { ownBytes } from '../../model/own-bytes.ts';
 import type { Refusal, Refused } from '../../model/refusal.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { refusalOfCorrupt, splitBatches } from '../../records/validate-batch.ts';
+import { DerivedProducers } from '../derived/producers/derived-producers.ts';
 import {
   admitBatches,
   admitCoordinated,
+  producersOf,
   type Repetition,
 } from '../derived/producers/producer-admission.ts';
 import { refuseNewProducer } from '../derived/producers/producer-memory.ts';
+import { MAY_BE_PARKED } from '../derived/producers/producer-states.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
@@ -52,6 +55,8 @@ export type AppendOutcome = Appended | Refused;
 
 /** Indexes store relative offsets and positions in 32 bits. */
 const MAX_INT32 = 2 ** 31 - 1;
+/** A snapshot is due after so many batches, however small: recovery pays for each one. */
+const BATCHES_PER_SNAPSHOT = 65_536;
 
 /** Appends batches to the log in memory: checks them and assigns offsets, all synchronously. */
 export class LogAppender {
@@ -115,6 +120,7 @@ export class LogAppender {
       origin === 'coordinator'
         ? admitCoordinated(state.producers, batches)
         : admitBatches(state.producers, batches, state.logEndOffset, nowMs);
+    if (verdict === MAY_BE_PARKED) state.derived.get(DerivedProducers).recall(producersOf(batches));
     if (verdict !== null) {
       return 'error' in verdict ? { ok: false, ...verdict } : repeated(verdict, isAppendTime);
     }
@@ -198,7 +204,8 @@ export class LogAppender {
     segment.queue.push(kept);
     state.logEndOffset = segment.endOffset;
     state.tail.append(kept, baseOffset, segment.endOffset);
-    state.bytesSinceSnapshot += records.length;
+    const leastBytes = this.#shared.config.producerSnapshotBytes / BATCHES_PER_SNAPSHOT;
+    state.bytesSinceSnapshot += Math.max(records.length, batches.length * leastBytes);
     this.#shared.flusher.queued(records.length);
   }
 

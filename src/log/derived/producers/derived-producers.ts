@@ -1,5 +1,6 @@
 import { CorruptError } from '../../../codec/reader.ts';
-import { type Offset, partitionName } from '../../../model/ids.ts';
+import { nextTurn } from '../../../env/abortable.ts';
+import { type Offset, type ProducerId, partitionName } from '../../../model/ids.ts';
 import type { StateHolder } from '../../../model/state-budget.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
 import { BadSectorError } from '../../disk/bad-sectors.ts';
@@ -8,22 +9,26 @@ import type {
   DerivedContext,
   DerivedState,
   Loaded,
+  PinnedBatches,
   RemainingLog,
   SnapshotRange,
 } from '../derived-state.ts';
 import type { Snapshot } from '../snapshot-files.ts';
 import { AbortList } from './abort-list.ts';
+import { ParkedProducers } from './parked-producers.ts';
 import { entryOf, hasTransactions, type ProducerState } from './producer-entry.ts';
 import { ProducerMemory } from './producer-memory.ts';
 import {
   decodeKafkaProducers,
   decodeOwnProducers,
-  encodeProducers,
+  kafkaEncoder,
   NO_ABORTS,
-  NO_BOUNDS,
+  ownEncoder,
+  type ProducerEncoder,
   type SavedProducers,
 } from './producer-snapshot.ts';
 import { ProducerStates } from './producer-states.ts';
+import { isIdleAt } from './producer-table.ts';
 import { TransactionIndex } from './transaction-index.ts';
 
 type Suffix = '.producers' | '.snapshot';
@@ -35,6 +40,8 @@ const MAX_REPEATED_ABORTS = 256;
 /** A snapshot is worth its fsyncs for so many new producers, if they are this share of all. */
 const MIN_UNSAVED = 16;
 const MIN_UNSAVED_SHARE = 1 / 16;
+/** So many are encoded or restored in a few milliseconds. */
+const PRODUCERS_PER_TURN = 4096;
 
 /** Keeps the states of the idempotent producers, and their transactions, in step with a log. */
 export class DerivedProducers implements DerivedState {
@@ -43,17 +50,19 @@ export class DerivedProducers implements DerivedState {
     '.snapshot': (bytes) => ({
       states: decodeKafkaProducers(bytes).sort((a, b) => a.lastAppendMs - b.lastAppendMs),
       ...NO_ABORTS,
-      ...NO_BOUNDS,
     }),
   };
 
-  states: ProducerStates = new ProducerStates();
+  states: ProducerStates = new ProducerStates((id) => this.#parked.mayHave(id));
   transactions: TransactionIndex = new TransactionIndex();
   readonly #context: DerivedContext;
   readonly #abortsHolder: StateHolder;
+  #parked: ParkedProducers;
   #memory: ProducerMemory;
   /** The producers that are new since the last snapshot. */
   #unsaved = 0;
+  /** When the first batch of a producer after that snapshot was applied. */
+  #unsavedSinceMs = Infinity;
   #isStopped = false;
   /** See `SavedAborts.earlierAt`. */
   #earlierAt = -1;
@@ -69,7 +78,8 @@ export class DerivedProducers implements DerivedState {
       topicPartition: { topic },
     } = context;
     this.#abortsHolder = { kind: 'aborts', name: topic };
-    this.#memory = new ProducerMemory(this.states.table, {
+    this.#parked = new ParkedProducers(this.states.table, context.scratch);
+    this.#memory = new ProducerMemory(this.states.table, this.#parked, {
       pool: budget.heap,
       clock,
       topic,
@@ -77,9 +87,14 @@ export class DerivedProducers implements DerivedState {
     });
   }
 
+  /** With the parked ones. */
+  get count(): number {
+    return this.states.table.size + this.#parked.size;
+  }
+
   /** Only a snapshot keeps the ages of producers. Those that recovery replays count as recent. */
   get wantsSnapshot(): boolean {
-    return this.#unsaved >= Math.max(MIN_UNSAVED, MIN_UNSAVED_SHARE * this.states.table.size);
+    return this.#unsaved >= Math.max(MIN_UNSAVED, MIN_UNSAVED_SHARE * this.count);
   }
 
   apply(batch: BatchView, nowMs: number): void {
@@ -88,6 +103,7 @@ export class DerivedProducers implements DerivedState {
     const { table } = this.states;
     const { size, recentBytes } = table;
     this.states.apply(batch, nowMs);
+    if (batch.hasProducer && nowMs < this.#unsavedSinceMs) this.#unsavedSinceMs = nowMs;
     if (batch.isTransactional) this.transactions.apply(batch, nowMs);
     if (table.size > size) {
       this.#unsaved++;
@@ -105,6 +121,17 @@ export class DerivedProducers implements DerivedState {
     this.#charge();
   }
 
+  /** See `ParkedProducers.recall`. */
+  recall(ids: readonly ProducerId[]): void {
+    const { reporter, topicPartition, clock } = this.#context;
+    const partition = partitionName(topicPartition);
+    this.#parked.age(clock.wallMs());
+    this.#parked.recall(ids).then(
+      () => this.#charge(),
+      (err) => reporter.error({ partition, err }, 'cannot read parked producers'),
+    );
+  }
+
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#release();
@@ -113,12 +140,17 @@ export class DerivedProducers implements DerivedState {
   snapshot(): Snapshot {
     const earlierAt = this.#earlierAt;
     const aborts = this.transactions.aborts.between(earlierAt);
-    const { table } = this.states;
-    const { own, kafka } = encodeProducers(table, { earlierAt, aborts }, table);
-    this.#unsaved = 0;
+    const [parked, inMemory] = [this.#parked.capture(), this.states.table.capture()];
+    const { count } = this;
+    const encode = async (encoder: ProducerEncoder): Promise<Uint8Array> => {
+      for await (const group of parked()) await this.#inTurns(group, encoder.add);
+      await this.#inTurns(inMemory(), encoder.add);
+      return encoder.finish();
+    };
+    [this.#unsaved, this.#unsavedSinceMs] = [0, Infinity];
     return [
-      { suffix: '.producers', bytes: own },
-      { suffix: '.snapshot', bytes: kafka },
+      { suffix: '.producers', encode: () => encode(ownEncoder(count, { earlierAt, aborts })) },
+      { suffix: '.snapshot', encode: () => encode(kafkaEncoder(count)) },
     ];
   }
 
@@ -149,14 +181,16 @@ export class DerivedProducers implements DerivedState {
       if (at < range.from || at > to) continue;
       const chain = await this.#readChain(at, range.from, offsets);
       if (typeof chain !== 'number') {
-        this.#restore(chain, range.from);
+        const repeatableFrom = await this.#restore(chain, range.from);
+        // The snapshot has every recent producer, so what lies before their batches is old.
+        this.states.table.passHorizon(Math.min(at, repeatableFrom));
         return { from: at, isWhole: true };
       }
       to = chain - 1;
     }
     const hasKafkas = range.from > 0 && offsetsOf(names, '.snapshot').includes(range.from);
     const saved = hasKafkas ? await this.#read(range.from, '.snapshot') : undefined;
-    if (saved !== undefined) this.#restore([saved], range.from);
+    if (saved !== undefined) await this.#restore([saved], range.from);
     return { from: range.from, isWhole: false };
   }
 
@@ -174,7 +208,8 @@ export class DerivedProducers implements DerivedState {
       this.#context.budget.heap.release(rebuilt.#abortsHolder);
       if (this.#isStopped) this.#release();
     }
-    this.#unsaved = rebuilt.#unsaved;
+    [this.#unsaved, this.#unsavedSinceMs] = [rebuilt.#unsaved, rebuilt.#unsavedSinceMs];
+    this.#parked = rebuilt.#parked;
     this.states = rebuilt.states;
     this.transactions = rebuilt.transactions;
     [this.#earlierAt, this.#refersToNext] = [rebuilt.#earlierAt, false];
@@ -184,24 +219,28 @@ export class DerivedProducers implements DerivedState {
   expire(nowMs: number): void {
     const { table } = this.states;
     const { config, reporter, topicPartition } = this.#context;
+    const [{ size }, beforeMs] = [table, nowMs - config.producerIdExpirationMs];
     table.age(nowMs);
-    table.expire(nowMs - config.producerIdExpirationMs);
+    this.#parked.age(nowMs);
+    table.expire(beforeMs);
+    // A crash would bring back those whose batches no snapshot covers.
+    if (table.size < size && this.#unsavedSinceMs < beforeMs) this.#unsaved = Infinity;
     this.#charge();
-    if (table.incompleteUntilMs === 0) return;
+    const parked = this.#parked.size;
+    if (parked === 0) return;
     reporter.warn(
-      {
-        partition: partitionName(topicPartition),
-        until: new Date(table.incompleteUntilMs).toISOString(),
-      },
-      'a replica lacks the memory for its recent producers; as the leader it refuses unknown ones for now',
+      { partition: partitionName(topicPartition), parked },
+      'a replica lacks the memory for its recent producers, and keeps some on the disk',
     );
   }
 
   /** A replica that copies this log must recognise the same duplicates. */
-  *pinnedBatches(): Iterable<Offset> {
-    for (const { batches } of this.states.table) {
-      for (const { lastOffset } of batches) yield lastOffset;
-    }
+  pinnedBatches(): PinnedBatches {
+    const pinned = new Set<number>();
+    for (const { batches } of this.states.table)
+      for (const { lastOffset } of batches) pinned.add(lastOffset);
+    const parkedFrom = this.#parked.firstOffset;
+    return { has: (lastOffset) => lastOffset >= parkedFrom || pinned.has(lastOffset) };
   }
 
   /**
@@ -223,25 +262,39 @@ export class DerivedProducers implements DerivedState {
     return chain;
   }
 
-  #restore(chain: readonly SavedProducers[], firstOffset: Offset): void {
-    const { states, earlierAt, retryHorizon, incompleteUntilMs } = chain[0]!;
+  /** Returns the first offset that a recent producer may repeat. */
+  async #restore(chain: readonly SavedProducers[], firstOffset: Offset): Promise<number> {
+    const { states, earlierAt } = chain[0]!;
     const { table } = this.states;
     const nowMs = this.#context.clock.wallMs();
-    table.retryHorizon = retryHorizon;
-    table.incompleteUntilMs = incompleteUntilMs;
     const open: ProducerState[] = [];
-    for (const state of states) {
+    let repeatableFrom = Infinity;
+    await this.#inTurns(states, (state) => {
       const entry = entryOf(state);
       table.restore(state.id, entry, nowMs);
       this.#memory.makeRoom(nowMs);
       this.transactions.isUsed ||= hasTransactions(entry);
       if (state.currentTxnFirstOffset >= 0) open.push(state);
-    }
+      if (!isIdleAt(entry, nowMs))
+        repeatableFrom = Math.min(repeatableFrom, state.batches[0]?.firstOffset ?? 0);
+    });
     this.transactions.restore(open);
     const aborts = chain.toReversed().flatMap((saved) => saved.aborts);
     this.transactions.aborts = new AbortList(aborts).without(firstOffset);
     this.#earlierAt = earlierAt;
     this.#charge();
+    return repeatableFrom;
+  }
+
+  async #inTurns(
+    states: Iterable<ProducerState>,
+    visit: (state: ProducerState) => void,
+  ): Promise<void> {
+    let count = 0;
+    for (const state of states) {
+      visit(state);
+      if (++count % PRODUCERS_PER_TURN === 0) await nextTurn(this.#context.timers);
+    }
   }
 
   #charge(): void {

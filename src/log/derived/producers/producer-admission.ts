@@ -30,7 +30,7 @@ export function admitBatches(
   let admitted = 0;
   let at = baseOffset;
   for (const batch of batches) {
-    const verdict = batch.hasProducer ? (trial ?? states).check(batch, nowMs) : null;
+    const verdict = batch.hasProducer ? (trial ?? states).check(batch) : null;
     if (verdict === null) {
       admitted++;
       trial?.apply(batch, nowMs, at);
@@ -63,7 +63,7 @@ export function admitCoordinated(
   return null;
 }
 
-function producersOf(batches: readonly BatchView[]): ProducerId[] {
+export function producersOf(batches: readonly BatchView[]): ProducerId[] {
   const ids: ProducerId[] = [];
   for (const batch of batches) if (batch.hasProducer) ids.push(batch.producerId);
   return ids;

@@ -37,7 +37,8 @@ export interface ProducerState {
 
 /**
  * A `ProducerState` as the log keeps it: four numbers, and four more for each batch. V8 stores an
- * array of numbers without boxing them, in under half the memory of the objects.
+ * array of numbers without boxing them, in under half the memory of the objects. An entry in a
+ * table never changes, so a snapshot can be encoded while appends go on.
  */
 export type ProducerEntry = [
   epoch: number,
@@ -76,7 +77,7 @@ export const lastOffsetOf = (entry: ProducerEntry): number => ofLastBatch(entry,
 const ofLastBatch = (entry: ProducerEntry, field: number): number =>
   entry.length > HEADER_LENGTH ? entry[entry.length - BATCH_LENGTH + field]! : -1;
 
-/** A full entry changes in place. A shorter one is copied, as `push` would reserve spare room. */
+/** Takes over `entry`. A full one is reused, a shorter one copied: `push` reserves spare room. */
 export function withBatch(
   entry: ProducerEntry,
   batch: Omit<RememberedBatch, 'firstSequence'>,
@@ -88,6 +89,28 @@ export function withBatch(
   for (let at = HEADER_LENGTH; at < entry.length; at++)
     entry[at] = at < last ? entry[at + BATCH_LENGTH]! : fields[at - last]!;
   return entry;
+}
+
+/** One entry of two that a producer has, of which one may be missing. They may share batches. */
+export function merged(
+  older: ProducerEntry | undefined,
+  newer: ProducerEntry | undefined,
+): ProducerEntry {
+  if (older === undefined || newer === undefined) return (newer ?? older)!;
+  if (older[EPOCH] !== newer[EPOCH]) return newer;
+  const newerFrom = newer[HEADER_LENGTH + FIRST_OFFSET] ?? Infinity;
+  let end = HEADER_LENGTH;
+  while (end < older.length && older[end + LAST_OFFSET]! < newerFrom) end += BATCH_LENGTH;
+  const batches = older.slice(HEADER_LENGTH, end).concat(newer.slice(HEADER_LENGTH));
+  const kept = batches.slice(-REMEMBERED_BATCHES * BATCH_LENGTH);
+  return newer.slice(0, HEADER_LENGTH).concat(kept) as ProducerEntry;
+}
+
+/** A copy with another time of the last append. */
+export function appendedAt(entry: ProducerEntry, lastAppendMs: number): ProducerEntry {
+  const copy = entry.slice() as ProducerEntry;
+  copy[LAST_APPEND_MS] = lastAppendMs;
+  return copy;
 }
 
 export function findBatch(

@@ -2,6 +2,7 @@ import type { Clock } from '../../../env/ports.ts';
 import { Errors } from '../../../model/errors.ts';
 import type { Refusal } from '../../../model/refusal.ts';
 import type { StateHolder, StatePool } from '../../../model/state-budget.ts';
+import type { ParkedProducers } from './parked-producers.ts';
 import { type ProducerTable, RETRY_MS } from './producer-table.ts';
 
 const KIND = 'producers';
@@ -16,12 +17,14 @@ const STEPS = {
   refuseIds: { full: 0.95, own: 0.1 },
   refuseAppends: { full: 1, own: 0.125 },
   /** Only a follower or a start gets this far, as neither can refuse. */
-  shed: { full: 1.15, own: 0.25 },
+  park: { full: 1.15, own: 0.25 },
 } as const;
 /** No step is worth less than this. */
 const MIN_BYTES = MIB;
-/** A replica with less sheds nothing: it is not the cause. */
-const MIN_SHEDDING_BYTES = 8192;
+/** A replica with less parks nothing: it is not the cause. */
+const MIN_PARKING_BYTES = 8192;
+/** So many producers are encoded, or searched, in a few milliseconds. */
+const MAX_PARKED_BYTES = MIB;
 /** Finding the oldest entry of a map is slow after many deletions, so they leave in groups. */
 const GROUP_SHARE = 1 / 64;
 const AGING_INTERVAL_MS = 1000;
@@ -59,16 +62,22 @@ export interface ProducerMemoryDeps {
 /** Charges the producers of one replica to the node's budget, and keeps them within it. */
 export class ProducerMemory {
   readonly #table: ProducerTable;
+  readonly #parked: ParkedProducers;
   readonly #deps: ProducerMemoryDeps;
   readonly #recent: StateHolder;
   readonly #idle: StateHolder;
   #agedMs = 0;
   #isReleased = false;
 
-  constructor(table: ProducerTable, deps: ProducerMemoryDeps) {
+  constructor(table: ProducerTable, parked: ParkedProducers, deps: ProducerMemoryDeps) {
+    this.#parked = parked;
     this.#table = table;
     this.#deps = deps;
-    this.#recent = { kind: KIND, name: deps.topic, giveWay: () => this.#age(deps.clock.wallMs()) };
+    this.#recent = {
+      kind: KIND,
+      name: deps.topic,
+      giveWay: () => this.#age(deps.clock.wallMs()) + this.#park(),
+    };
     this.#idle = {
       kind: KIND,
       name: deps.topic,
@@ -94,10 +103,8 @@ export class ProducerMemory {
     const table = this.#table;
     const { pool, idsMax } = this.#deps;
     this.#age(nowMs);
-    const isOver = pool.freeBytes < (1 - STEPS.shed.full) * pool.limitBytes;
+    const isOver = pool.freeBytes < (1 - STEPS.park.full) * pool.limitBytes;
     if (isOver || table.size > idsMax) table.forgetIdle(GROUP_SHARE * table.idleBytes);
-    if (isOver && table.recentBytes > MIN_SHEDDING_BYTES && hasReached(pool, 'shed'))
-      table.shed(GROUP_SHARE * table.recentBytes);
     this.charge();
   }
 
@@ -107,8 +114,22 @@ export class ProducerMemory {
     this.#agedMs = nowMs;
     const { recentBytes } = this.#table;
     this.#table.age(nowMs);
+    this.#parked.age(nowMs);
     this.charge();
     return recentBytes - this.#table.recentBytes;
+  }
+
+  /** The newer half stays, as it has the producers that are at work. Returns the freed bytes. */
+  #park(): number {
+    const table = this.#table;
+    const { recentBytes } = table;
+    if (recentBytes < MIN_PARKING_BYTES) return 0;
+    for (let left = recentBytes / 2; left > 0; left -= MAX_PARKED_BYTES) {
+      if (!hasReached(this.#deps.pool, 'park')) break;
+      this.#parked.park(Math.min(left, MAX_PARKED_BYTES));
+      this.charge();
+    }
+    return recentBytes - table.recentBytes;
   }
 
   /** At most half go at a time, so that the oldest of other replicas go before the newest here. */

@@ -10,7 +10,6 @@ import {
   type RememberedBatch,
   sequenceBefore,
 } from './producer-entry.ts';
-import type { ProducerBounds } from './producer-table.ts';
 
 /**
  * Two files with the state of a partition's producers at an offset.
@@ -32,10 +31,7 @@ import type { ProducerBounds } from './producer-table.ts';
  *     offset of the snapshot with the earlier aborts i64 (-1: none) | count i32 | per abort:
  *     producer id i64 | first offset i64 | marker offset i64
  *
- * Either version may end with the fields below, after the aborts or an empty list of them. Earlier
- * releases do not read that far.
- *
- *     retry horizon i64 | incomplete until i64
+ * A producer that was parked may have several entries, the newest last.
  */
 const KAFKA_VERSION = 1;
 const KAFKA_ENTRY_BYTES = 46;
@@ -47,10 +43,10 @@ const ABORT_BYTES = 24;
 const OWN_ENTRY_BYTES = 31;
 const BATCH_BYTES = 24;
 
-/** The content of both files at one offset. */
-export interface ProducerSnapshot {
-  readonly kafka: Uint8Array;
-  readonly own: Uint8Array;
+/** Writes one file, a producer at a time. */
+export interface ProducerEncoder {
+  add(state: ProducerState): void;
+  finish(): Uint8Array;
 }
 
 /** The aborts in one `.producers` file. */
@@ -60,79 +56,78 @@ export interface SavedAborts {
   readonly aborts: readonly Abort[];
 }
 
-export interface SavedProducers extends SavedAborts, ProducerBounds {
+export interface SavedProducers extends SavedAborts {
   /** Oldest first. */
   readonly states: Iterable<ProducerState>;
 }
 
 export const NO_ABORTS: SavedAborts = { earlierAt: -1, aborts: [] };
-export const NO_BOUNDS: ProducerBounds = { retryHorizon: 0, incompleteUntilMs: 0 };
 
-/** It is walked twice, and never held as a whole. */
-type Producers = Iterable<ProducerState> & { readonly size: number };
-
-export function encodeProducers(
-  states: Producers,
-  aborts: SavedAborts = NO_ABORTS,
-  bounds: ProducerBounds = NO_BOUNDS,
-): ProducerSnapshot {
-  return { kafka: encodeKafka(states), own: encodeOwn(states, aborts, bounds) };
-}
-
-function encodeKafka(states: Producers): Uint8Array {
-  const out = new ByteWriter(10 + states.size * KAFKA_ENTRY_BYTES);
+export function kafkaEncoder(expectedCount: number): ProducerEncoder {
+  const out = new ByteWriter(10 + expectedCount * KAFKA_ENTRY_BYTES);
+  let count = 0;
   out.int16(KAFKA_VERSION);
   out.uint32(0);
-  out.int32(states.size);
-  for (const state of states) {
-    const last = state.batches.at(-1);
-    out.int64(state.id);
-    out.int16(state.epoch);
-    out.int32(last?.lastSequence ?? -1);
-    out.int64(last?.lastOffset ?? -1);
-    out.int32(last === undefined ? 0 : last.lastOffset - last.firstOffset);
-    out.int64(state.lastAppendMs);
-    out.int32(state.coordinatorEpoch);
-    out.int64(state.currentTxnFirstOffset);
-  }
-  const bytes = out.toBytes();
-  // The writer can only overwrite signed fields. The bits are the same.
-  out.setInt32(2, crc32c(bytes.subarray(KAFKA_CRC_END)) | 0);
-  return bytes;
+  out.int32(0);
+  return {
+    add(state) {
+      const last = state.batches.at(-1);
+      count++;
+      out.int64(state.id);
+      out.int16(state.epoch);
+      out.int32(last?.lastSequence ?? -1);
+      out.int64(last?.lastOffset ?? -1);
+      out.int32(last === undefined ? 0 : last.lastOffset - last.firstOffset);
+      out.int64(state.lastAppendMs);
+      out.int32(state.coordinatorEpoch);
+      out.int64(state.currentTxnFirstOffset);
+    },
+    finish() {
+      const bytes = out.toBytes();
+      out.setInt32(KAFKA_CRC_END, count);
+      // The writer can only overwrite signed fields. The bits are the same.
+      out.setInt32(2, crc32c(bytes.subarray(KAFKA_CRC_END)) | 0);
+      return bytes;
+    },
+  };
 }
 
-function encodeOwn(
-  states: Producers,
-  { earlierAt, aborts }: SavedAborts,
-  { retryHorizon, incompleteUntilMs }: ProducerBounds,
-): Uint8Array {
-  const out = new ByteWriter(1024 + states.size * (OWN_ENTRY_BYTES + BATCH_BYTES));
-  out.int32(states.size);
-  for (const state of states) {
-    out.int64(state.id);
-    out.int16(state.epoch);
-    out.int32(state.coordinatorEpoch);
-    out.int64(state.currentTxnFirstOffset);
-    out.int64(state.lastAppendMs);
-    out.int8(state.batches.length);
-    for (const batch of state.batches) {
-      out.int32(batch.lastSequence);
-      out.int64(batch.lastOffset);
-      out.int32(batch.lastOffset - batch.firstOffset);
-      out.int64(batch.timestampMs);
-    }
-  }
-  out.int64(earlierAt);
-  out.int32(aborts.length);
-  for (const abort of aborts) {
-    out.int64(abort.producerId);
-    out.int64(abort.firstOffset);
-    out.int64(abort.markerOffset);
-  }
-  out.int64(retryHorizon);
-  out.int64(incompleteUntilMs);
-  const hasAborts = earlierAt >= 0 || aborts.length > 0;
-  return encodeChecked(OWN_MAGIC, hasAborts ? OWN_VERSION : 1, out.toBytes());
+export function ownEncoder(
+  expectedCount: number,
+  { earlierAt, aborts }: SavedAborts = NO_ABORTS,
+): ProducerEncoder {
+  const out = new ByteWriter(1024 + expectedCount * (OWN_ENTRY_BYTES + BATCH_BYTES));
+  let count = 0;
+  out.int32(0);
+  return {
+    add(state) {
+      count++;
+      out.int64(state.id);
+      out.int16(state.epoch);
+      out.int32(state.coordinatorEpoch);
+      out.int64(state.currentTxnFirstOffset);
+      out.int64(state.lastAppendMs);
+      out.int8(state.batches.length);
+      for (const batch of state.batches) {
+        out.int32(batch.lastSequence);
+        out.int64(batch.lastOffset);
+        out.int32(batch.lastOffset - batch.firstOffset);
+        out.int64(batch.timestampMs);
+      }
+    },
+    finish() {
+      out.setInt32(0, count);
+      if (earlierAt < 0 && aborts.length === 0) return encodeChecked(OWN_MAGIC, 1, out.toBytes());
+      out.int64(earlierAt);
+      out.int32(aborts.length);
+      for (const abort of aborts) {
+        out.int64(abort.producerId);
+        out.int64(abort.firstOffset);
+        out.int64(abort.markerOffset);
+      }
+      return encodeChecked(OWN_MAGIC, OWN_VERSION, out.toBytes());
+    },
+  };
 }
 
 /** Decodes a `.producers` file. Throws `CorruptError`. */
@@ -150,9 +145,6 @@ export function decodeOwnProducers(bytes: Uint8Array): SavedProducers {
       },
     },
     ...(reader.remaining === 0 ? NO_ABORTS : corruptIfBroken(() => decodeAborts(reader))),
-    ...(reader.remaining === 0
-      ? NO_BOUNDS
-      : { retryHorizon: reader.int64(), incompleteUntilMs: reader.int64() }),
   };
 }
 

@@ -5,11 +5,11 @@ import type { Refusal } from '../../../model/refusal.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
 import { readControlRecord } from '../../../records/control-batch.ts';
 import {
+  appendedAt,
   COORDINATOR_EPOCH,
   EPOCH,
   findBatch,
   hasTransactions,
-  LAST_APPEND_MS,
   lastSequenceOf,
   MAX_SEQUENCE,
   type ProducerEntry,
@@ -29,6 +29,13 @@ export interface ProducerBatch {
   readonly isTransactional: boolean;
 }
 
+/** The batch may repeat one of a parked producer, which the caller should recall. */
+export const MAY_BE_PARKED: Refusal = {
+  error: Errors.BROKER_OVERLOADED,
+  detail:
+    'the broker lacks the memory for all recent producers (state.heap.bytes), and looks this one up on its disk; retry',
+};
+
 /**
  * The idempotent producers of one partition, with Kafka's rules (ProducerStateManager). A
  * repetition of one of the last five batches is recognised. A gap or an older repetition is
@@ -37,16 +44,22 @@ export interface ProducerBatch {
  */
 export class ProducerStates {
   readonly table: ProducerTable = new ProducerTable();
+  /** See `ParkedProducers.mayHave`. */
+  readonly mayBeParked: (id: ProducerId) => boolean;
+
+  constructor(mayBeParked: (id: ProducerId) => boolean = () => false) {
+    this.mayBeParked = mayBeParked;
+  }
 
   /**
    * Checks a batch of a client. Returns `null` if it may be appended, or the remembered batch if it
    * is a repetition.
    */
-  check(batch: ProducerBatch, nowMs: number): RememberedBatch | Refusal | null {
+  check(batch: ProducerBatch): RememberedBatch | Refusal | null {
     const { producerId: id } = batch;
     const entry = this.table.entry(id);
     // Any first sequence will do, as the producer may have expired.
-    if (entry === undefined) return this.#refuseIfIncomplete(id, nowMs);
+    if (entry === undefined) return this.mayBeParked(id) ? MAY_BE_PARKED : null;
     const epoch = entry[EPOCH];
     if (batch.producerEpoch < epoch) {
       const detail = `producer ${id} has epoch ${epoch} here, the batch has ${batch.producerEpoch}`;
@@ -68,13 +81,9 @@ export class ProducerStates {
     const last = lastSequenceOf(entry);
     const expected = last === MAX_SEQUENCE ? 0 : last + 1;
     if (batch.baseSequence !== expected) {
+      if (this.mayBeParked(id)) return MAY_BE_PARKED;
       const detail = `producer ${id} sent sequence ${batch.baseSequence}, the next is ${expected}`;
-      return (
-        this.#refuseIfIncomplete(id, nowMs) ?? {
-          error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER,
-          detail,
-        }
-      );
+      return { error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER, detail };
     }
     return null;
   }
@@ -123,29 +132,20 @@ export class ProducerStates {
 
   /** States of their own with only these producers. */
   copyOf(ids: readonly ProducerId[]): ProducerStates {
-    const copy = new ProducerStates();
-    copy.table.incompleteUntilMs = this.table.incompleteUntilMs;
+    const copy = new ProducerStates(this.mayBeParked);
     for (const id of ids) {
       const entry = this.table.entry(id);
-      if (entry !== undefined) copy.table.set(id, [...entry]);
+      if (entry !== undefined) copy.table.set(id, entry);
     }
     return copy;
   }
 
-  /** A batch that the table does not explain may repeat one that it has shed. */
-  #refuseIfIncomplete(id: ProducerId, nowMs: number): Refusal | null {
-    const seconds = Math.ceil((this.table.incompleteUntilMs - nowMs) / 1000);
-    if (seconds <= 0) return null;
-    const detail = `the broker lacked the memory for all producers of the partition (state.heap.bytes), and cannot tell whether producer ${id} repeats a batch; retry in ${seconds} s`;
-    return { error: Errors.BROKER_OVERLOADED, detail };
-  }
-
+  /** A new entry, which is not in the table yet. */
   #open(id: ProducerId, epoch: number, nowMs: number): ProducerEntry {
     const entry = this.table.entry(id);
     if (entry === undefined) return [epoch, -1, -1, nowMs];
     if (epoch !== entry[EPOCH])
       return [epoch, entry[COORDINATOR_EPOCH], entry[TXN_FIRST_OFFSET], nowMs];
-    entry[LAST_APPEND_MS] = nowMs;
-    return entry;
+    return appendedAt(entry, nowMs);
   }
 }

@@ -1,9 +1,11 @@
 import type { Offset, ProducerId } from '../../../model/ids.ts';
 import {
+  appendedAt,
   bytesOf,
   hasTransactions,
   LAST_APPEND_MS,
   lastOffsetOf,
+  merged,
   type ProducerEntry,
   type ProducerState,
   stateOf,
@@ -15,6 +17,9 @@ import {
  * two minutes by default (`delivery.timeout.ms`).
  */
 export const RETRY_MS: number = 10 * 60_000;
+
+export const isIdleAt = (entry: ProducerEntry, nowMs: number): boolean =>
+  entry[LAST_APPEND_MS] <= nowMs - RETRY_MS && entry[TXN_FIRST_OFFSET] < 0;
 
 /** The notes of a producer, with a transactional id of usual length. */
 const NOTES_BYTES = 224;
@@ -35,27 +40,23 @@ export interface LedMarker {
   readonly decisionOffset: number;
 }
 
-/** What a log knows of the producers that it no longer has. */
-export interface ProducerBounds {
-  /** Every batch before this offset was appended at least `RETRY_MS` ago. */
-  readonly retryHorizon: number;
-  /** Until this time a producer that was shed may repeat a batch; 0 if there is none. */
-  readonly incompleteUntilMs: number;
-}
-
 /**
  * The producers of one partition by age. A *recent* one may still repeat a batch, or has an open
  * transaction. The others are *idle*, and can be forgotten.
  */
-export class ProducerTable implements ProducerBounds {
-  retryHorizon = 0;
-  incompleteUntilMs = 0;
+export class ProducerTable {
   /** Both maps are in the order of the last appends, oldest first. */
   readonly #recent = new Map<ProducerId, ProducerEntry>();
   readonly #idle = new Map<ProducerId, ProducerEntry>();
   readonly #notes = new Map<ProducerId, ProducerNotes>();
   #recentBytes = 0;
   #idleBytes = 0;
+  #retryHorizon = 0;
+
+  /** No batch before this offset is repeated any more. */
+  get retryHorizon(): number {
+    return this.#retryHorizon;
+  }
 
   get size(): number {
     return this.#recent.size + this.#idle.size;
@@ -85,6 +86,18 @@ export class ProducerTable implements ProducerBounds {
       for (const [id, entry] of entries) yield stateOf(id, entry);
   }
 
+  /** The producers as they are now, oldest first. The result can be walked later, and again. */
+  capture(): () => Generator<ProducerState> {
+    const parts = [this.#idle, this.#recent].map((entries) => ({
+      ids: [...entries.keys()],
+      entries: [...entries.values()],
+    }));
+    return function* () {
+      for (const { ids, entries } of parts)
+        for (let at = 0; at < ids.length; at++) yield stateOf(ids[at]!, entries[at]!);
+    };
+  }
+
   /** Makes it the newest producer. */
   set(id: ProducerId, entry: ProducerEntry): void {
     this.#remove(id);
@@ -93,10 +106,14 @@ export class ProducerTable implements ProducerBounds {
   }
 
   /** Like `set`, for a producer of a snapshot, which may be idle already. */
-  restore(id: ProducerId, entry: ProducerEntry, nowMs: number): void {
-    const isIdle = entry[LAST_APPEND_MS] <= nowMs - RETRY_MS && entry[TXN_FIRST_OFFSET] < 0;
-    if (isIdle) this.#setIdle(id, entry);
+  restore(id: ProducerId, saved: ProducerEntry, nowMs: number): void {
+    const entry = merged(this.entry(id), saved);
+    if (isIdleAt(entry, nowMs)) this.#setIdle(id, entry);
     else this.set(id, entry);
+  }
+
+  passHorizon(horizon: number): void {
+    this.#retryHorizon = Math.max(this.#retryHorizon, horizon);
   }
 
   /** Does nothing for an unknown producer. */
@@ -115,7 +132,6 @@ export class ProducerTable implements ProducerBounds {
 
   /** Finds the producers that have become idle. */
   age(nowMs: number): void {
-    if (nowMs >= this.incompleteUntilMs) this.incompleteUntilMs = 0;
     for (const [id, entry] of this.#recent) {
       if (entry[LAST_APPEND_MS] > nowMs - RETRY_MS) return;
       if (entry[TXN_FIRST_OFFSET] < 0) this.#setIdle(id, entry);
@@ -133,10 +149,9 @@ export class ProducerTable implements ProducerBounds {
       if (lastOffsetOf(entry) >= horizon) break;
       // The offset of a marker is not kept, and it may lie beyond the horizon.
       if (entry[TXN_FIRST_OFFSET] >= 0 || (hasTransactions(entry) && horizon < endOffset)) continue;
-      entry[LAST_APPEND_MS] = Math.min(entry[LAST_APPEND_MS], nowMs - RETRY_MS);
-      this.#setIdle(id, entry);
+      this.#setIdle(id, appendedAt(entry, Math.min(entry[LAST_APPEND_MS], nowMs - RETRY_MS)));
     }
-    this.retryHorizon = Math.max(this.retryHorizon, Math.min(horizon, endOffset));
+    this.passHorizon(Math.min(horizon, endOffset));
   }
 
   /** Removes producers that have appended nothing since `beforeMs` and have no open transaction. */
@@ -155,25 +170,24 @@ export class ProducerTable implements ProducerBounds {
     }
   }
 
-  /**
-   * Drops the oldest recent producers, except those with transactions. The table is incomplete
-   * until they would have become idle.
-   */
-  shed(bytes: number): void {
+  /** Removes the oldest recent producers, except those with transactions, and returns them. */
+  takeOldest(bytes: number): ProducerState[] {
     const keptBytes = this.#recentBytes - bytes;
+    const taken: ProducerState[] = [];
     for (const [id, entry] of this.#recent) {
-      if (this.#recentBytes <= keptBytes) return;
+      if (this.#recentBytes <= keptBytes) break;
       if (hasTransactions(entry)) continue;
-      this.incompleteUntilMs = Math.max(this.incompleteUntilMs, entry[LAST_APPEND_MS] + RETRY_MS);
+      taken.push(stateOf(id, entry));
       this.#forget(id);
     }
+    return taken;
   }
 
   #setIdle(id: ProducerId, entry: ProducerEntry): void {
     this.#remove(id);
     this.#idle.set(id, entry);
     this.#idleBytes += this.#bytesOf(id, entry);
-    this.retryHorizon = Math.max(this.retryHorizon, lastOffsetOf(entry) + 1);
+    this.passHorizon(lastOffsetOf(entry) + 1);
   }
 
   #forget(id: ProducerId): void {

@@ -11,7 +11,7 @@ const kindOf = (suffix: `.${string}`, savedAt: number): DerivedKind =>
     static readonly decoders = { [suffix]: () => {} };
     readonly offsets: number[] = [];
     apply = (batch: BatchView) => this.offsets.push(batch.baseOffset);
-    snapshot = () => [{ suffix, bytes: Uint8Array.from(this.offsets) }];
+    snapshot = () => [{ suffix, offsets: [...this.offsets] }];
     load = async () => ({ from: offset(savedAt), isWhole: savedAt > 1 });
     truncate = async () => {};
   };
@@ -28,11 +28,11 @@ test('states whose snapshots differ in age each get the batches that they lack',
   expect(replay).toMatchObject({ from: 1, isWhole: false });
   for (const at of [0, 1]) replay.apply(batchAt(at), 0);
   // The newer state already holds offset 2, so it has no snapshot for the offset before it.
-  expect(replay.snapshot(offset(2))).toEqual([{ suffix: '.old', bytes: Uint8Array.of(1) }]);
+  expect(replay.snapshot(offset(2))).toEqual([{ suffix: '.old', offsets: [1] }]);
   for (const at of [2, 3]) replay.apply(batchAt(at), 0);
   expect(states.snapshot()).toEqual([
-    { suffix: '.old', bytes: Uint8Array.of(1, 2, 3) },
-    { suffix: '.new', bytes: Uint8Array.of(3) },
+    { suffix: '.old', offsets: [1, 2, 3] },
+    { suffix: '.new', offsets: [3] },
   ]);
 });
 

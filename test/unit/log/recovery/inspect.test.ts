@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { replaceFile } from '../../../../src/env/replace-file.ts';
-import { encodeProducers } from '../../../../src/log/derived/producers/producer-snapshot.ts';
 import { swapName } from '../../../../src/log/format/file-names.ts';
 import { type Finding, readBatches, verifyFolder } from '../../../../src/log/recovery/inspect.ts';
 import { offset, producerId } from '../../../../src/model/ids.ts';
 import { BatchView } from '../../../../src/records/batch-view.ts';
 import { buildTransactionMarker } from '../../../../src/records/control-batch.ts';
 import { emptyBatch } from '../../../../src/records/rebuild-batch.ts';
+import { encodeProducers } from '../../../support/producer-snapshots.ts';
 import { epoch0, FOLDER, LogWorld, makeBatch } from '../log-world.ts';
 
 let world: LogWorld;

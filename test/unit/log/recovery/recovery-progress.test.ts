@@ -101,6 +101,20 @@ describe('a start', () => {
       expect(opened?.fields['scannedBytes']).toBe(readBytes);
     }
   });
+
+  it('after a crash replays few batches, however small they are', async () => {
+    const world = new LogWorld(8);
+    world.topicConfig = { ...world.topicConfig, segmentBytes: 1e9, indexIntervalBytes: 4096 };
+    await world.start();
+    const batches = Buffer.concat(Array(10_000).fill(makeBatch({ count: 1, valueBytes: 0 })));
+    for (let i = 0; i < 8; i++) {
+      await world.appendDurably(Uint8Array.from(batches));
+      await world.settle(2000);
+    }
+    world.crash('process');
+    const readBytes = (await reopen(world)).get(await active(world));
+    expect(readBytes).toBeLessThan(2 * batches.length);
+  });
 });
 
 it('the progress of a recovery is told at every step, and in a line at most once a second', () => {

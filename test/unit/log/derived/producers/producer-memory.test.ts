@@ -1,8 +1,20 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { FileError } from '../../../../../src/env/ports.ts';
 import { refuseNewProducer } from '../../../../../src/log/derived/producers/producer-memory.ts';
+import { decodeOwnProducers } from '../../../../../src/log/derived/producers/producer-snapshot.ts';
 import { RETRY_MS } from '../../../../../src/log/derived/producers/producer-table.ts';
 import { NO_LEADER_EPOCH, offset, producerId } from '../../../../../src/model/ids.ts';
-import { LogWorld, makeBatch, orders, smallTopic, topicPartition } from '../../log-world.ts';
+import { BatchView } from '../../../../../src/records/batch-view.ts';
+import {
+  epoch0,
+  FOLDER,
+  LogWorld,
+  makeBatch,
+  orders,
+  ROOT,
+  smallTopic,
+  topicPartition,
+} from '../../log-world.ts';
 
 const MIB = 1024 ** 2;
 const ENTRY_BYTES = 176;
@@ -17,7 +29,9 @@ async function worldWith(heapBytes: number): Promise<LogWorld> {
 }
 
 const send = (world: LogWorld, id: number, baseSequence = 0) =>
-  world.append(makeBatch({ producer: { id: producerId(id), epoch: 0, baseSequence } }));
+  world.append(
+    makeBatch({ keys: ['k'], producer: { id: producerId(id), epoch: 0, baseSequence } }),
+  );
 
 function sendAll(world: LogWorld, from: number, to: number): void {
   for (let id = from; id < to; id++) if (!send(world, id).ok) throw new Error(`${id} is refused`);
@@ -90,21 +104,37 @@ describe('the memory of producers', () => {
     expect(world.log.producers).toMatchObject({ size: 0, retryHorizon: 100 });
   });
 
-  it('holds on a smaller follower and after a start with less, and stores no repeat', async () => {
-    const [world, follower] = [await worldWith(4 * MIB), await worldWith(MIB)];
-    sendAll(world, 0, 9000);
-    await copy(world, follower);
-    world.limits = follower.limits;
+  it('lets no crash bring back a few that have expired', async () => {
+    const world = await worldWith(MIB);
+    sendAll(world, 0, 3);
+    await world.settle(world.config.producerIdExpirationMs + RETRY_MS);
+    await world.crashAndOpen('process');
+    expect(recentIn(world)).toBe(0);
+  });
+
+  it('takes a recent producer for recent after a restart, on a follower too', async () => {
+    const [world, follower] = [await worldWith(MIB), await worldWith(MIB)];
+    sendAll(world, 0, 5);
     await world.restartCleanly();
-    for (const each of [world, follower]) {
-      expect(each.budget.heap.heldBytes()).toBeLessThan(1.2 * MIB);
-      expect(send(each, 8999, 1)).toMatchObject({ duplicate: false });
-      each.limits = {};
-      await each.restartCleanly();
-      expect(send(each, 0)).toMatchObject(NO_MEMORY);
-      await each.settle(RETRY_MS);
-      expect(send(each, 9000).ok).toBe(true);
-    }
+    await copy(world, follower);
+    expect(recentIn(follower)).toBe(5);
+  });
+
+  it('saves a snapshot as it was taken, while appends go on', async () => {
+    const world = await worldWith(4 * MIB);
+    sendAll(world, 0, 9000);
+    const turns = vi.spyOn(world.env.timers, 'nextTurn');
+    world.log.roll();
+    for (let sequence = 1; sequence < 7; sequence++) send(world, 8999, sequence);
+    await world.settle(1000);
+    const path = `${FOLDER}/00000000000000009000.producers`;
+    const bytes = await world.run(world.env.files.readFile(path));
+    const states = [...decodeOwnProducers(bytes).states];
+    expect(states).toHaveLength(9000);
+    expect(states.at(-1)!.batches).toMatchObject([{ lastSequence: 0 }]);
+    expect(turns.mock.calls.length).toBeGreaterThanOrEqual(4);
+    // The released format: a head, a count, and each producer with one batch.
+    expect(bytes.length).toBe(14 + 4 + 9000 * 55);
   });
 
   it('is given back when the log is emptied or deleted', async () => {
@@ -116,5 +146,142 @@ describe('the memory of producers', () => {
     expect(recentIn(world)).toBe(2);
     await world.run(world.directory.delete(topicPartition, orders));
     expect(world.budget.heap.freeBytes).toBe(MIB);
+  });
+});
+
+describe('recent producers that do not fit', () => {
+  const COUNT = 9000;
+
+  /** Sends again after a refusal, as clients do. */
+  async function retried(world: LogWorld, id: number, baseSequence = 0) {
+    const first = send(world, id, baseSequence);
+    if (first.ok) return first;
+    await world.settle(100);
+    return send(world, id, baseSequence);
+  }
+
+  async function expectAllKnown(world: LogWorld): Promise<void> {
+    await world.settle(100);
+    expect(world.budget.heap.heldBytes()).toBeLessThan(1.2 * world.budget.heap.limitBytes);
+    for (let id = 0; id < COUNT; id += 499)
+      expect(await retried(world, id)).toMatchObject({ duplicate: true, baseOffset: id });
+  }
+
+  async function smallFollower(): Promise<LogWorld> {
+    const [leader, follower] = [await worldWith(4 * MIB), await worldWith(MIB)];
+    sendAll(leader, 0, COUNT);
+    await copy(leader, follower);
+    await follower.settle(100);
+    expect(follower.log.hasProducer(producerId(1))).toBe(false);
+    return follower;
+  }
+
+  function follow({ log }: LogWorld, id: number, baseSequence: number): void {
+    const bytes = makeBatch({ producer: { id: producerId(id), epoch: 0, baseSequence } });
+    new BatchView(bytes, 0).assignOffset(log.logEndOffset, epoch0);
+    expect(log.append(bytes, NO_LEADER_EPOCH, 'leader').ok).toBe(true);
+  }
+
+  const scratchOf = async (world: LogWorld): Promise<string[]> =>
+    (await world.run(world.env.files.list(ROOT))).filter((name) => name.startsWith('scratch'));
+
+  it('are known to a smaller follower that becomes the leader, and go on', async () => {
+    const follower = await smallFollower();
+    await expectAllKnown(follower);
+    expect(await retried(follower, 1, 1)).toMatchObject({ duplicate: false });
+    expect(await retried(follower, 2, 5)).toMatchObject({
+      error: { name: 'OUT_OF_ORDER_SEQUENCE_NUMBER' },
+    });
+  });
+
+  it.for(['stop', 'crash'])('are known after a %s and a start with less memory', async (end) => {
+    const world = await worldWith(4 * MIB);
+    sendAll(world, 0, COUNT);
+    await world.settle(100);
+    world.limits = { heapBytes: MIB };
+    await (end === 'stop' ? world.restartCleanly() : world.crashAndOpen('process'));
+    await expectAllKnown(world);
+  });
+
+  it('are known after a truncation, and in snapshots', async () => {
+    const follower = await smallFollower();
+    follow(follower, 1, 1);
+    await follower.run(follower.log.truncateTo(offset(COUNT)));
+    await expectAllKnown(follower);
+    expect(await retried(follower, 1, 1)).toMatchObject({ duplicate: false });
+    follower.limits = {};
+    await follower.restartCleanly();
+    expect(recentIn(follower)).toBeGreaterThanOrEqual(COUNT);
+    await expectAllKnown(follower);
+  });
+
+  it('keep their last five batches, of which some were copied later', async () => {
+    const follower = await smallFollower();
+    for (const id of [1, 2]) for (const sequence of [1, 2, 3, 4]) follow(follower, id, sequence);
+    const offsetsOf = async (id: number) => [
+      (await retried(follower, id, 0)).baseOffset,
+      (await retried(follower, id, 4)).baseOffset,
+    ];
+    expect(await offsetsOf(1)).toEqual([1, COUNT + 3]);
+    follower.limits = {};
+    await follower.restartCleanly();
+    expect(await offsetsOf(2)).toEqual([2, COUNT + 7]);
+    expect(follower.log.producer(producerId(1))!.batches).toHaveLength(5);
+  });
+
+  it('are known again after they were recalled and parked once more', async () => {
+    const follower = await smallFollower();
+    expect(await retried(follower, 1, 1)).toMatchObject({ baseOffset: COUNT });
+    for (let id = COUNT; follower.log.hasProducer(producerId(1)); id++) {
+      follow(follower, id, 0);
+      if (id % 1000 === 0) await follower.settle(100);
+    }
+    expect(await retried(follower, 1, 1)).toMatchObject({ duplicate: true, baseOffset: COUNT });
+  });
+
+  it('keep the headers of their batches in compaction', async () => {
+    const follower = await smallFollower();
+    follower.topicConfig = {
+      ...follower.topicConfig,
+      cleanupPolicy: ['compact'],
+      durability: 'durable',
+    };
+    const { log } = follower;
+    log.updateConfig(follower.topicConfig);
+    log.roll();
+    await follower.appendDurably(makeBatch({ keys: ['k'] }));
+    log.highWatermark = log.flushedOffset;
+    await follower.settle(2 * follower.config.cleanerBackoffMs + 10_000);
+    expect(log.compactedTo).toBe(COUNT);
+    const copied = await worldWith(4 * MIB);
+    await copy(follower, copied);
+    await expectAllKnown(copied);
+  });
+
+  it('are known if the disk takes no scratch file', async () => {
+    const [leader, follower] = [await worldWith(4 * MIB), await worldWith(MIB)];
+    const { files } = follower.env;
+    const open = files.open.bind(files);
+    const opens = vi
+      .spyOn(files, 'open')
+      .mockImplementation((path, mode) =>
+        path.includes('scratch')
+          ? Promise.reject(new FileError('ENOSPC', path, 'open'))
+          : open(path, mode),
+      );
+    sendAll(leader, 0, COUNT);
+    await copy(leader, follower);
+    await expectAllKnown(follower);
+    expect(opens.mock.calls.join()).toContain('scratch');
+  });
+
+  it.for(['ten minutes', 'a stop', 'a crash'])('leave no file after %s', async (end) => {
+    const follower = await smallFollower();
+    expect(await scratchOf(follower)).not.toEqual([]);
+    follower.limits = {};
+    if (end === 'a stop') await follower.run(follower.directory.close());
+    else if (end === 'a crash') await follower.crashAndOpen('process');
+    else await follower.settle(RETRY_MS + 1000);
+    expect(await scratchOf(follower)).toEqual([]);
   });
 });

@@ -4,9 +4,9 @@ import type { ProducerState } from '../../../../../src/log/derived/producers/pro
 import {
   decodeKafkaProducers,
   decodeOwnProducers,
-  encodeProducers,
 } from '../../../../../src/log/derived/producers/producer-snapshot.ts';
 import { offset, producerId } from '../../../../../src/model/ids.ts';
+import { encodeProducers } from '../../../../support/producer-snapshots.ts';
 
 const batch = (firstSequence: number, count: number, at: number) => ({
   firstSequence,

@@ -43,7 +43,7 @@ function statesAfter(...sent: readonly Sent[]): ProducerStates {
 }
 
 const verdict = (states: ProducerStates, sent: Sent) => {
-  const found = states.check(batch(sent), 5000);
+  const found = states.check(batch(sent));
   return found === null ? 'append' : 'error' in found ? found.error.name : found.firstOffset;
 };
 
@@ -118,7 +118,7 @@ describe('producer states', () => {
     states.table.age(5000 + RETRY_MS);
     states.table.learnHorizon(9, offset(9), 5000);
     states.table.forgetIdle(1e9);
-    states.table.shed(1e9);
+    states.table.takeOldest(1e9);
     expect(known(states)).toEqual([id]);
   });
 
@@ -139,9 +139,8 @@ describe('producer states', () => {
     expect([states.table.recentBytes, states.table.retryHorizon]).toEqual([0, 2]);
   });
 
-  it('do not call a batch out of order that they have shed', () => {
-    const states = statesAfter({ sequence: 0 });
-    states.table.shed(1);
+  it('do not call a batch out of order that may be parked', () => {
+    const states = new ProducerStates(() => true);
     states.append(batch({ sequence: 1 }), offset(1), offset(1), 5000);
     const verdicts = [0, 1, 2].map((sequence) => verdict(states, { sequence }));
     expect(verdicts).toEqual(['BROKER_OVERLOADED', 1, 'append']);

@@ -61,6 +61,7 @@ export interface LedPartition {
     readonly topicPartition: TopicPartition;
     readonly logStartOffset: Offset;
     readonly logEndOffset: Offset;
+    readonly sizeInBytes: number;
   };
   append(
     records: Uint8Array,

@@ -9,12 +9,20 @@ import {
   PartitionLog,
   visitRecords,
 } from './partition-log.ts';
+import type { ShardMemory, ShardWeight } from './shard-memory.ts';
 
 /** A shard whose log is a partition. */
 export interface PartitionedShard<State, Rec> extends Shard<State, Rec, KeyedBytes> {
   readonly initial: State;
   /** Undefined for a record of an unknown kind. Must not keep a view of the bytes. */
   decode(record: KeyedBytes): Rec | undefined;
+  /** How much more memory a state takes than an earlier one. It costs only what differs. */
+  growth(before: State, after: State): ShardWeight;
+  /**
+   * Tells the records whose keys nobody needs any more. A shard that has lacked memory deletes them
+   * as it reads, so that deleting their owner makes it fit.
+   */
+  obsolete?(): (record: Rec) => boolean;
 }
 
 export interface PartitionShardSettings extends CoordinatorSettings {
@@ -25,6 +33,7 @@ export interface PartitionShardSettings extends CoordinatorSettings {
 export interface PartitionShardDeps {
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly memory: ShardMemory;
   /** Called once, when this broker no longer leads the partition. */
   onEnded(): void;
   /** Called on an unexpected error, which ends only this shard. */
@@ -44,7 +53,7 @@ const READ_BYTES = 128 * 1024;
  * vanish.
  *
  * If a record cannot be replayed, the shard is out of service and `loaded` says why. It ends when
- * the log starts later, so that the next shard tries again.
+ * the log starts later, so that the next shard tries again. One that lacks memory waits for it.
  */
 export class PartitionShard<State, Rec> {
   readonly #settings: PartitionShardSettings;
@@ -52,6 +61,7 @@ export class PartitionShard<State, Rec> {
   readonly #shard: PartitionedShard<State, Rec>;
   readonly #deps: PartitionShardDeps;
   readonly #safe = Promise.withResolvers<void>();
+  readonly #ending = new AbortController();
   readonly #listener: PartitionListener;
   /** Resolves when the shard works. Rejects if it never will. */
   readonly loaded: Promise<CoordinatorRuntime<State, Rec, KeyedBytes>>;
@@ -92,7 +102,15 @@ export class PartitionShard<State, Rec> {
     return this.#endedBy !== null;
   }
 
-  /** Set while the shard is out of service because of a record in its log. */
+  /** Set while the shard is out of service. */
+  get whyStopped(): string | undefined {
+    return this.whyUnreadable ?? this.whyWaiting;
+  }
+
+  get whyWaiting(): string | undefined {
+    return this.#unreadable === null ? this.#deps.memory.whyWaiting : undefined;
+  }
+
   get whyUnreadable(): string | undefined {
     return this.#unreadable?.detail;
   }
@@ -129,6 +147,8 @@ export class PartitionShard<State, Rec> {
     this.#timeoutCheck?.cancel();
     this.#partition.unsubscribe(this.#listener);
     this.#safe.reject(ended(error));
+    this.#ending.abort(ended(error));
+    this.#deps.memory.release();
     this.#runtime?.retire(error);
     this.#deps.onEnded();
   }
@@ -145,32 +165,60 @@ export class PartitionShard<State, Rec> {
 
   async #load(): Promise<CoordinatorRuntime<State, Rec, KeyedBytes>> {
     await this.#safe.promise;
-    // The shard may have ended in the turn in which its log became safe.
-    if (this.#endedBy !== null) throw ended(this.#endedBy);
+    const { memory, timers } = this.#deps;
+    for (;;) {
+      // The shard may have ended in the turn in which its log became safe, or its wait was over.
+      this.#ending.signal.throwIfAborted();
+      const runtime = await this.#tryToLoad();
+      runtime?.onCommitted((before, after) => memory.add(this.#shard.growth(before, after)));
+      if (runtime !== undefined) return runtime;
+      await memory.awaitRoom(timers, this.#ending.signal);
+    }
+  }
+
+  /** Undefined if the state does not fit. */
+  async #tryToLoad(): Promise<CoordinatorRuntime<State, Rec, KeyedBytes> | undefined> {
     const { log } = this.#partition;
-    // Only this shard appends, and it does not before it is loaded.
+    const { memory, clock } = this.#deps;
+    const shardLog = new PartitionLog(this.#partition, clock);
+    const isObsolete = memory.whyWaiting === undefined ? undefined : this.#shard.obsolete?.();
+    // Only this shard appends. Before it is loaded, it only deletes what it has left out.
     const end = log.logEndOffset;
     let state = this.#shard.initial;
+    let readBytes = 0;
     for (let from = log.logStartOffset; from < end; ) {
       const read = await this.#partition.read(from, {
         purpose: 'sequential',
         maxBytes: READ_BYTES,
         isolation: 'read_uncommitted',
       });
-      if (this.#endedBy !== null) throw ended(this.#endedBy);
+      this.#ending.signal.throwIfAborted();
       if (!read.ok) throw new ApiError(read.error, read.detail);
+      const before = state;
+      const deletions: KeyedBytes[] = [];
+      const replay = (record: Rec, { key, value }: KeyedBytes, offset: Offset): void => {
+        if (!isObsolete?.(record)) state = this.#shard.replay(state, record, offset);
+        else if (value !== null) deletions.push({ key: new Uint8Array(key), value: null });
+      };
       try {
-        for (const batches of read.batches) state = this.#replay(state, batches);
+        for (const batches of read.batches) {
+          this.#decode(batches, replay);
+          readBytes += batches.length;
+        }
       } finally {
         read.release?.();
       }
+      if (deletions.length > 0) shardLog.append(deletions);
+      memory.add(this.#shard.growth(before, state));
+      if (!memory.mayKeep(readBytes / log.sizeInBytes)) return undefined;
       from = read.nextOffset;
       await this.#deps.nextTurn();
-      if (this.#endedBy !== null) throw ended(this.#endedBy);
+      this.#ending.signal.throwIfAborted();
     }
+    memory.loaded();
     this.#runtime = new CoordinatorRuntime(
       this.#settings,
-      new PartitionLog(this.#partition, this.#deps.clock),
+      shardLog,
       this.#shard,
       { position: end, state },
       (cause) => ended(cause as ProtocolError),
@@ -180,23 +228,25 @@ export class PartitionShard<State, Rec> {
     return this.#runtime;
   }
 
-  #replay(before: State, batches: Uint8Array): State {
-    let state = before;
+  #decode(
+    batches: Uint8Array,
+    replay: (record: Rec, bytes: KeyedBytes, offset: Offset) => void,
+  ): void {
     const { logStartOffset, topicPartition } = this.#partition.log;
     visitRecords(batches, (bytes, offset) => {
       if (offset < logStartOffset) return;
       try {
         const record = this.#shard.decode(bytes);
-        if (record !== undefined) state = this.#shard.replay(state, record, offset);
+        if (record !== undefined) replay(record, bytes, offset);
       } catch (cause) {
         const detail = `the coordinator of ${partitionName(topicPartition)} is out of service: it cannot replay the record at offset ${offset} (${cause}); to go on without that record and all before it, delete the records of this partition before offset ${offset + 1} (kafka-delete-records, or deleteRecords of the admin client)`;
         this.#unreadable = { logStartOffset, detail };
+        this.#deps.memory.release();
         const error = new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, detail, { cause });
         this.#deps.onFailed(error);
         throw error;
       }
     });
-    return state;
   }
 
   /** A write times out if it was appended before the last check and is still not committed. */

@@ -2,10 +2,13 @@ import { nextTurn } from '../env/abortable.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { NodeId, TopicPartition } from '../model/ids.ts';
+import type { StateAccount } from '../model/state-account.ts';
+import type { StateBudget } from '../model/state-budget.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { CoordinatorRuntime } from './coordinator-runtime.ts';
 import type { KeyedBytes, LedPartition } from './partition-log.ts';
 import { type PartitionedShard, PartitionShard } from './partition-shard.ts';
+import { ShardMemory } from './shard-memory.ts';
 import { ShardTopic, type ShardTopicDeps, type ShardTopicSettings } from './shard-topic.ts';
 
 /** Most requests to one shard that wait for a commit. */
@@ -23,6 +26,8 @@ export interface ShardService {
 export interface ShardKind<State, Rec, Service extends ShardService> {
   readonly topic: ShardTopicSettings;
   readonly shard: PartitionedShard<State, Rec>;
+  /** What metrics and health call its state. */
+  readonly stateKind: string;
   /** How long callers wait for a commit. */
   readonly commitTimeoutMs: number;
   /**
@@ -30,14 +35,21 @@ export interface ShardKind<State, Rec, Service extends ShardService> {
    *
    * @param timers an error in one of these ends the shard instead of the process
    * @param index the partition of the shard
+   * @param memory tells when to refuse new things. The host charges it
    */
-  open(runtime: CoordinatorRuntime<State, Rec, KeyedBytes>, timers: Timers, index: number): Service;
+  open(
+    runtime: CoordinatorRuntime<State, Rec, KeyedBytes>,
+    timers: Timers,
+    index: number,
+    memory: StateAccount,
+  ): Service;
 }
 
 export interface ShardHostDeps extends ShardTopicDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly background: Background;
+  readonly stateBudget: StateBudget;
   /** The replica of a partition of the internal topic on this broker. */
   partition(index: number): (LedPartition & { readonly isLed: boolean }) | undefined;
 }
@@ -103,13 +115,13 @@ export class ShardHost<State, Rec, Service extends ShardService> {
   async shardAt(index: number): Promise<Service> {
     const hosted = this.#host(index);
     if (hosted === undefined) throw new ApiError(Errors.NOT_COORDINATOR);
-    return hosted.service ?? (await this.#whenLoaded(hosted.loading));
+    return hosted.service ?? (await this.#whenLoaded(hosted));
   }
 
   /** The shards of all partitions that this broker leads. */
   all(): Promise<Service[]> {
     this.follow();
-    return Promise.all([...this.#hosted.values()].map(({ loading }) => this.#whenLoaded(loading)));
+    return Promise.all([...this.#hosted.values()].map((hosted) => this.#whenLoaded(hosted)));
   }
 
   /** What `all` covers if it is called in this turn. */
@@ -128,15 +140,10 @@ export class ShardHost<State, Rec, Service extends ShardService> {
     return [...this.#hosted.values()].flatMap(({ service }) => service ?? []);
   }
 
-  /** Whether a shard is out of service because of a record in its partition. */
-  hasFailed(index: number): boolean {
-    return this.#hosted.get(index)?.shard.whyUnreadable !== undefined;
-  }
-
   /** Why the shard of a partition has failed; undefined if it has not, or is of another kind. */
   whyStopped({ topic, partition }: TopicPartition): string | undefined {
     if (topic !== this.#kind.topic.name) return undefined;
-    return this.#hosted.get(partition)?.shard.whyUnreadable;
+    return this.#hosted.get(partition)?.shard.whyStopped;
   }
 
   /** Lets one shard continue its long-running work per turn of the event loop. */
@@ -153,12 +160,14 @@ export class ShardHost<State, Rec, Service extends ShardService> {
     this.#hosted.delete(index);
     const partition = this.#deps.partition(index);
     if (partition?.isLed !== true || this.#isStopped) return undefined;
-    const { commitTimeoutMs, topic } = this.#kind;
-    const { clock, timers, background } = this.#deps;
+    const { commitTimeoutMs, topic, stateKind } = this.#kind;
+    const { clock, timers, background, stateBudget } = this.#deps;
+    const memory = new ShardMemory(stateBudget, stateKind, { topic: topic.name, partition: index });
     const settings = { maxWaiting: MAX_WAITING, commitTimeoutMs };
     const shard = new PartitionShard(settings, partition, this.#kind.shard, {
       clock,
       timers,
+      memory,
       nextTurn: this.nextTurn,
       onEnded: () => {
         hosted.service?.end();
@@ -175,7 +184,7 @@ export class ShardHost<State, Rec, Service extends ShardService> {
     const loading = shard.loaded.then((runtime) => {
       // Nothing would ever end a service that begins after its shard has ended.
       if (shard.isEnded) throw new ApiError(Errors.NOT_COORDINATOR);
-      hosted.service = this.#kind.open(runtime, shard.timers, index);
+      hosted.service = this.#kind.open(runtime, shard.timers, index, memory);
       return hosted.service;
     });
     const hosted: Hosted<State, Rec, Service> = { shard, loading, service: null };
@@ -187,7 +196,9 @@ export class ShardHost<State, Rec, Service extends ShardService> {
     return hosted;
   }
 
-  async #whenLoaded(loading: Promise<Service>): Promise<Service> {
+  async #whenLoaded({ shard, loading }: Hosted<State, Rec, Service>): Promise<Service> {
+    const { whyWaiting } = shard;
+    if (whyWaiting !== undefined) throw new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS, whyWaiting);
     const late = Promise.withResolvers<never>();
     const timer = this.#deps.timers.after(LOAD_MAX_WAIT_MS, () =>
       late.reject(new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS)),

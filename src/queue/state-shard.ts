@@ -2,6 +2,7 @@ import { ByteReader, CorruptError } from '../codec/reader.ts';
 import { ByteWriter } from '../codec/writer.ts';
 import type { WriteResult } from '../coordinator/coordinator-runtime.ts';
 import type { PartitionedShard } from '../coordinator/partition-shard.ts';
+import type { ShardWeight } from '../coordinator/shard-memory.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { PersistentMap } from '../model/persistent-map.ts';
 import type {
@@ -128,25 +129,30 @@ export function findBusyKeys(
   return { isKnown: true, isComplete, keyHashes };
 }
 
-export function weighStates(states: QueueStates): { heapBytes: number; offHeapBytes: number } {
+function growth(before: QueueStates, after: QueueStates): ShardWeight {
   let [heapBytes, offHeapBytes] = [0, 0];
-  for (const { chunks } of states.values()) {
-    heapBytes += WEIGHTS.storedPartition + chunks.size * WEIGHTS.storedChunk;
-    if (chunks.size > 0) for (const { length } of chunks.values()) offHeapBytes += length;
-  }
+  after.forEachChange(before, (_, old = NOTHING, now = NOTHING) => {
+    heapBytes += (Number(old === NOTHING) - Number(now === NOTHING)) * WEIGHTS.storedPartition;
+    heapBytes += (now.chunks.size - old.chunks.size) * WEIGHTS.storedChunk;
+    now.chunks.forEachChange(old.chunks, (_, oldJobs, jobs) => {
+      offHeapBytes += (jobs?.length ?? 0) - (oldJobs?.length ?? 0);
+    });
+  });
   return { heapBytes, offHeapBytes };
 }
 
+export type IsGone = (queueId: number, topicId: string) => boolean;
+
+export function isPlaceGone(place: string, isGone: IsGone): boolean {
+  const [queueId, topicId] = place.split('/');
+  return isGone(Number(queueId), topicId!);
+}
+
 /** Deletes the states of queues and topics that are gone, with at most `limit` records. */
-export function removeStates(
-  states: QueueStates,
-  isGone: (queueId: number, topicId: string) => boolean,
-  limit: number,
-): StateRecord[] {
+export function removeStates(states: QueueStates, isGone: IsGone, limit: number): StateRecord[] {
   const records: StateRecord[] = [];
   for (const [place, { chunks }] of states) {
-    const [queueId, topicId] = place.split('/');
-    if (!isGone(Number(queueId), topicId!)) continue;
+    if (!isPlaceGone(place, isGone)) continue;
     for (const index of chunks.keys())
       if (records.push({ place, index, jobs: null }) === limit) return records;
     if (records.push({ place, head: null }) === limit) break;
@@ -165,6 +171,7 @@ export function removeStates(
  */
 export const stateShard: PartitionedShard<QueueStates, StateRecord> = {
   initial: new PersistentMap(),
+  growth,
 
   replay(states, record) {
     let { head, chunks } = states.get(record.place) ?? NOTHING;

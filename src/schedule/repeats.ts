@@ -46,6 +46,10 @@ export class Repeats {
     });
   }
 
+  countUnder(prefix: string): number {
+    return this.#counts.countUnder(prefix);
+  }
+
   /** How many entries a topic may add. */
   capacityFor(prefix: string): number {
     return this.#counts.capacityFor(prefix, MAX_REPEATS);

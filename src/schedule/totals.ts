@@ -16,23 +16,30 @@ export class Totals {
   count = 0;
   /** The sum of `weightOf`. */
   weight = 0;
-  readonly #byPrefix = new Map<string, number>();
+  readonly #byPrefix = new Map<string, { count: number; weight: number }>();
   /** Entries of one topic come in runs. */
   #lastPrefix = '';
 
   /** An entry has changed its weight. That of a missing entry is 0. */
   change(key: Uint8Array, before: number, after: number): void {
     if (after === before) return;
-    this.count += Math.sign(after) - Math.sign(before);
+    const added = Math.sign(after) - Math.sign(before);
+    this.count += added;
     this.weight += after - before;
     if (!hasPrefix(key, this.#lastPrefix)) this.#lastPrefix = prefixIn(key);
-    const own = this.weightUnder(this.#lastPrefix) + after - before;
-    if (own > 0) this.#byPrefix.set(this.#lastPrefix, own);
+    const own = this.#byPrefix.get(this.#lastPrefix) ?? { count: 0, weight: 0 };
+    own.count += added;
+    own.weight += after - before;
+    if (own.weight > 0) this.#byPrefix.set(this.#lastPrefix, own);
     else this.#byPrefix.delete(this.#lastPrefix);
   }
 
   weightUnder(prefix: string): number {
-    return this.#byPrefix.get(prefix) ?? 0;
+    return this.#byPrefix.get(prefix)?.weight ?? 0;
+  }
+
+  countUnder(prefix: string): number {
+    return this.#byPrefix.get(prefix)?.count ?? 0;
   }
 
   /** How much weight a topic may add. So the limit stops the topics that have most first. */

@@ -36,6 +36,7 @@ import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { COMPACTION_LEVEL } from '../../model/features.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
+import type { StateBudget } from '../../model/state-budget.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -57,7 +58,7 @@ export interface GroupCoordinatorDeps extends Pick<GroupLagDeps, 'endOffsets'> {
   readonly meters: GroupMeters;
   readonly logger: Logger;
   readonly access: GroupShardDeps['access'];
-  readonly stateBudget: GroupShardDeps['stateBudget'];
+  readonly stateBudget: StateBudget;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
@@ -116,14 +117,6 @@ export class GroupCoordinator implements TopicListener {
         'store the offsets of groups in the copy of a deleted store',
         offsets.copies.followDeletion(before!, copies, nextTurn),
       );
-  }
-
-  /**
-   * Whether the groups of a partition of `__consumer_offsets` are out of service because of a
-   * record in it.
-   */
-  hasFailed(index: number): boolean {
-    return this.#host.hasFailed(index);
   }
 
   stop(): void {
@@ -380,8 +373,10 @@ const groupShards = (
     segmentBytes: config.offsetsSegmentBytes,
   },
   shard: groupShard,
+  stateKind: 'groups',
   commitTimeoutMs: config.commitTimeoutMs,
-  open: (runtime, timers) => new GroupShard(config, runtime, { ...deps, timers }),
+  open: (runtime, timers, _, memory) =>
+    new GroupShard(config, runtime, memory, { ...deps, timers }),
 });
 
 function checkGroupId(groupId: string): void {

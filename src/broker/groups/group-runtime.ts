@@ -1,12 +1,12 @@
 import type { CoordinatorRuntime } from '../../coordinator/coordinator-runtime.ts';
 import type { KeyedBytes } from '../../coordinator/partition-log.ts';
 import type { PartitionedShard } from '../../coordinator/partition-shard.ts';
+import { onHeap } from '../../coordinator/shard-memory.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
 import { decodeGroupRecord, encodeGroupRecord } from '../../group/group-record-codec.ts';
 import type { GroupRecord } from '../../group/group-records.ts';
 import { emptyGroupState, type GroupState, replayGroupRecord } from '../../group/group-state.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
-import type { StateBudget } from '../../model/state-budget.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { AccessControl } from '../access/access-control.ts';
 import type { GroupMeters } from './group-meters.ts';
@@ -17,6 +17,7 @@ export const groupShard: PartitionedShard<GroupState, GroupRecord> = {
   replay: replayGroupRecord,
   encode: encodeGroupRecord,
   decode: decodeGroupRecord,
+  growth: (before, after) => onHeap(after.bytes - before.bytes),
 };
 
 export type GroupRuntime = CoordinatorRuntime<GroupState, GroupRecord, KeyedBytes>;
@@ -27,6 +28,5 @@ export interface GroupShardDeps {
   readonly meters: GroupMeters;
   readonly logger: Logger;
   readonly access: Pick<AccessControl, 'mode' | 'shows'>;
-  readonly stateBudget: StateBudget;
   image(): MetadataImage;
 }

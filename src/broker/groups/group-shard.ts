@@ -18,10 +18,10 @@ import { type DescribedModernGroup, describe, stateOf } from '../../group/modern
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import { deleteGroup } from '../../group/modern-upkeep.ts';
 import { ShareMembers } from '../../group/share-members.ts';
-import { GROUPS_TOPIC, liveTopic } from '../../metadata/image.ts';
+import { liveTopic } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { TopicId } from '../../model/ids.ts';
-import { StateAccount } from '../limits/state-account.ts';
+import type { StateAccount } from '../../model/state-account.ts';
 import { ClassicMembers } from './classic-members.ts';
 import type { GroupConfig } from './group-config.ts';
 import { GroupOffsets } from './group-offsets.ts';
@@ -50,15 +50,18 @@ export class GroupShard {
   readonly offsets: GroupOffsets;
   readonly share: ShareMembers = new ShareMembers();
 
-  constructor(config: GroupConfig, runtime: GroupRuntime, deps: GroupShardDeps) {
+  constructor(
+    config: GroupConfig,
+    runtime: GroupRuntime,
+    memory: StateAccount,
+    deps: GroupShardDeps,
+  ) {
     this.#runtime = runtime;
     this.#deps = deps;
     this.#classic = new ClassicMembers(config, runtime, deps);
     this.modern = new ModernMembers(config, runtime, deps);
     this.offsets = new GroupOffsets(config, runtime, this.#classic, deps);
-    this.#memory = new StateAccount(deps.stateBudget, 'groups', GROUPS_TOPIC);
-    this.#memory.charge(runtime.committed.bytes);
-    runtime.onCommitted((_, { bytes }) => this.#memory.charge(bytes));
+    this.#memory = memory;
   }
 
   get committed(): GroupState {
@@ -79,7 +82,6 @@ export class GroupShard {
 
   /** Answers all waiting members, as this broker no longer coordinates them. */
   end(): void {
-    this.#memory.charge(0);
     this.offsets.end();
     this.#classic.end();
     this.modern.end();

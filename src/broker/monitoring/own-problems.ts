@@ -12,13 +12,11 @@ import {
 import type { Partition } from '../../replication/partition.ts';
 import type { WaitingPartition } from '../../rpc/generated/varve/v1/admin.ts';
 import type { BrokerServices } from '../broker-services.ts';
+import { type Coordinators, whyShardStopped } from './stopped-shards.ts';
 
 const SLOW_DISK_MS = 1_000;
 
-type Services = Pick<
-  BrokerServices,
-  'nodeId' | 'logs' | 'replicas' | 'groups' | 'transactions' | 'pauseStats'
->;
+type Services = Coordinators & Pick<BrokerServices, 'nodeId' | 'logs' | 'replicas' | 'pauseStats'>;
 
 /** What is wrong with one replica. Replicas with the same cause make one problem. */
 interface Finding extends Advice {
@@ -176,16 +174,13 @@ function examineDeleted({ nodeId, replicas }: Services, replica: Partition): Fin
   };
 }
 
-function examineLeader(
-  { nodeId, replicas, groups, transactions }: Services,
-  replica: Partition,
-): Finding | undefined {
+function examineLeader(services: Services, replica: Partition): Finding | undefined {
+  const { nodeId, replicas } = services;
   const { isLed, topicId, topicPartition } = replica;
   const isClosed = topicState(replicas.image.topics.get(topicId)) === 'restoring';
   const reason =
     (isClosed ? undefined : replicas.whyUnusable(topicPartition.topic)) ??
-    groups.whyStopped(topicPartition) ??
-    transactions.whyStopped(topicPartition);
+    whyShardStopped(services, topicPartition);
   if (reason !== undefined) {
     // These are the errors that clients get, which end with their advice.
     const at = reason.lastIndexOf('; ');

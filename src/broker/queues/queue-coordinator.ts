@@ -10,19 +10,19 @@ import {
   type QueueImage,
 } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import type { NodeId, TopicId } from '../../model/ids.ts';
-import type { StateBudget } from '../../model/state-budget.ts';
+import type { NodeId, TopicId, TopicPartition } from '../../model/ids.ts';
 import { Allowances, type QueueFacts } from '../../queue/allowances.ts';
 import { StateKind } from '../../queue/queue-memory.ts';
 import {
   findBusyKeys,
+  type IsGone,
+  isPlaceGone,
   loadState,
   type QueueStates,
   removeStates,
   type StateRecord,
   saveState,
   stateShard,
-  weighStates,
 } from '../../queue/state-shard.ts';
 import { longestClaimMs } from '../../rpc/api/queue-service.ts';
 import type {
@@ -40,13 +40,11 @@ import type { GroupConfig } from '../groups/group-config.ts';
 const MAX_SHARDS = 16;
 /** A save of the most jobs that a partition can change at once must fit into a segment. */
 const SEGMENT_BYTES = 16 * 1024 * 1024;
-const BETWEEN_CHARGES_MS = 5_000;
 const SWEEP_MS = 60_000;
 const SWEEP_RECORDS = 10_000;
 
 export interface QueueCoordinatorDeps extends Omit<ShardHostDeps, 'topic'> {
   readonly groupConfig: GroupConfig;
-  readonly stateBudget: StateBudget;
   image(): MetadataImage;
 }
 
@@ -66,10 +64,15 @@ export class QueueCoordinator {
       replicationFactor: offsetsReplicationFactor,
       segmentBytes: SEGMENT_BYTES,
     };
+    const obsolete = () => {
+      const isGone = goneIn(deps.image());
+      return ({ place }: StateRecord) => isPlaceGone(place, isGone);
+    };
     this.#host = new ShardHost(
       {
         topic,
-        shard: stateShard,
+        shard: { ...stateShard, obsolete },
+        stateKind: StateKind.stored,
         commitTimeoutMs,
         open: (runtime, timers) => new QueueShard(runtime, timers, deps),
       },
@@ -85,8 +88,8 @@ export class QueueCoordinator {
     this.#host.stop();
   }
 
-  hasFailed(index: number): boolean {
-    return this.#host.hasFailed(index);
+  whyStopped(partition: TopicPartition): string | undefined {
+    return this.#host.whyStopped(partition);
   }
 
   /** @throws ApiError here and below */
@@ -96,14 +99,12 @@ export class QueueCoordinator {
 
   async load(request: LoadQueueStateRequest): Promise<LoadQueueStateResponse> {
     const shard = await this.#shardOf(request.leader);
-    shard.charge();
     return await shard.runtime.write((states) => loadState(states, request));
   }
 
   async save(request: SaveQueueStateRequest): Promise<void> {
     if (request.progress === undefined) throw new ApiError(Errors.INVALID_REQUEST);
     const shard = await this.#shardOf(request.leader);
-    shard.charge();
     await shard.runtime.write((states) => ({
       records: saveState(states, request),
       response: undefined,
@@ -133,33 +134,18 @@ class QueueShard {
   readonly #clock: Clock;
   /** By queue id. */
   readonly #allowances = new Map<number, Allowances>();
-  readonly #budget: StateBudget;
-  readonly #holder = { kind: StateKind.stored, name: '' };
-  #chargeDueMs = 0;
   #sweep: Timer;
 
   constructor(
     runtime: QueueShard['runtime'],
     timers: Timers,
-    { clock, image, stateBudget }: QueueCoordinatorDeps,
+    { clock, image }: QueueCoordinatorDeps,
   ) {
-    this.#budget = stateBudget;
     this.#clock = clock;
     this.runtime = runtime;
     this.#timers = timers;
     this.#image = image;
     this.#sweep = timers.after(SWEEP_MS, () => this.#removeGone());
-    this.charge();
-  }
-
-  /** It goes through all states, and so lags by some seconds. */
-  charge(): void {
-    const nowMs = this.#clock.monotonicMs();
-    if (nowMs < this.#chargeDueMs) return;
-    this.#chargeDueMs = nowMs + BETWEEN_CHARGES_MS;
-    const { heapBytes, offHeapBytes } = weighStates(this.runtime.latest);
-    this.#budget.heap.charge(this.#holder, heapBytes);
-    this.#budget.offHeap.charge(this.#holder, offHeapBytes);
   }
 
   allow(request: AllowJobsRequest): AllowJobsResponse {
@@ -176,28 +162,27 @@ class QueueShard {
 
   end(): void {
     this.#sweep.cancel();
-    this.#chargeDueMs = Number.POSITIVE_INFINITY;
-    this.#budget.heap.release(this.#holder);
-    this.#budget.offHeap.release(this.#holder);
   }
 
   #removeGone(): void {
     this.#sweep = this.#timers.after(SWEEP_MS, () => this.#removeGone());
-    const { position, queues, removedTopics } = this.#image();
-    const known = new Set(Array.from(queues.values(), ({ queueId }) => queueId));
+    const isGone = goneIn(this.#image());
     for (const queueId of this.#allowances.keys())
-      if (!known.has(queueId)) this.#allowances.delete(queueId);
-    // This broker may not have heard of a new queue yet.
-    const isGone = (queueId: number, topicId: string): boolean =>
-      (queueId < position && !known.has(queueId)) || removedTopics.has(topicId as TopicId);
+      if (isGone(queueId, '')) this.#allowances.delete(queueId);
     try {
       this.runtime.append(removeStates(this.runtime.latest, isGone, SWEEP_RECORDS));
     } catch (error) {
       // The next sweep tries again.
       if (!(error instanceof ApiError)) throw error;
     }
-    this.charge();
   }
+}
+
+function goneIn({ position, queues, removedTopics }: MetadataImage): IsGone {
+  const known = new Set(Array.from(queues.values(), ({ queueId }) => queueId));
+  // This broker may not have heard of a new queue yet.
+  return (queueId, topicId) =>
+    (queueId < position && !known.has(queueId)) || removedTopics.has(topicId as TopicId);
 }
 
 function factsOf(image: MetadataImage, queue: QueueImage): QueueFacts {

@@ -1,3 +1,4 @@
+import { onHeap, ShardMemory } from '../../coordinator/shard-memory.ts';
 import type { SerialQueue } from '../../env/concurrency.ts';
 import type { Random, SkipCondition, Timer } from '../../env/ports.ts';
 import type { TimeSlices } from '../../env/time-slices.ts';
@@ -38,7 +39,6 @@ import {
 import { PURGED_MS, Window } from '../../schedule/window.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import { StateAccount } from '../limits/state-account.ts';
 import type { ProducerIds } from '../produce/producer-ids.ts';
 import { FAILURES_UNTIL_WARNING, Retrier } from '../retrier.ts';
 import type { ScheduleMeters } from './schedule-meters.ts';
@@ -62,8 +62,7 @@ const COMMIT_TIMEOUT_MS = 4_000;
  * The index lies outside the heap. It counts as heap all the same, as it cannot be evicted, and
  * would take all that the node has for its caches.
  */
-const INDEX_ENTRY_BYTES = 21;
-const REPEATING_ENTRY_BYTES = 400;
+const indexBytes = (entries: number, repeating: number): number => 21 * entries + 400 * repeating;
 
 const STORED: ScheduleResponse = { error: undefined, refusals: [] };
 
@@ -83,6 +82,8 @@ export interface ShardDeps extends ShardLogDeps {
   /** The most weight that may wait. */
   readonly maxWeight: number;
   budgetBytes(): number;
+  /** What the entries of a topic take of the budget for state, in all shards of the broker. */
+  bytesUnder(prefix: string): number;
   now(): Now;
 }
 
@@ -94,13 +95,13 @@ export class ScheduleShard {
   readonly #partition: Partition;
   readonly #deps: ShardDeps;
   readonly #log: ScheduleLog;
-  readonly #memory: StateAccount;
+  readonly #memory: ShardMemory;
   readonly #ending = new AbortController();
   readonly #beganMs: number;
   readonly #unlisten: (() => void) | undefined;
   /** Null until the scan has ended. */
   #window: Window | null = null;
-  /** The window that the scan fills. */
+  /** The window that the scan fills, or has filled. */
   #scanned: Window | null = null;
   #isRefilling = false;
   #producer: { readonly id: number; serial: number } | null = null;
@@ -115,7 +116,7 @@ export class ScheduleShard {
   constructor(partition: Partition, deps: ShardDeps) {
     this.#partition = partition;
     this.#deps = deps;
-    this.#memory = new StateAccount(deps.stateBudget, 'schedules', partition.topicPartition.topic);
+    this.#memory = new ShardMemory(deps.stateBudget, 'schedules', partition.topicPartition);
     this.#beganMs = deps.clock.monotonicMs();
     this.#log = new ScheduleLog(partition, deps, this.#ending.signal);
     partition.subscribe({
@@ -149,6 +150,17 @@ export class ScheduleShard {
       .filter((ms) => ms !== PURGED_MS)
       .reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY);
     return this.#deps.now().earliestMs - firstMs;
+  }
+
+  /** Set while the shard waits for memory. */
+  get whyStopped(): string | undefined {
+    return this.isEnded ? undefined : this.#memory.whyWaiting;
+  }
+
+  bytesUnder(prefix: string): number {
+    if (this.#scanned === null) return 0;
+    const { live, repeats } = this.#scanned;
+    return indexBytes(live.totals.countUnder(prefix), repeats.countUnder(prefix));
   }
 
   end(): void {
@@ -213,7 +225,7 @@ export class ScheduleShard {
   #filledWindow(): Window {
     if (this.#window !== null) return this.#window;
     const detail = `the new leader of ${this.#name} still reads what waits there`;
-    throw new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS, detail);
+    throw new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS, this.whyStopped ?? detail);
   }
 
   #endedBy(records: readonly StoredRecord[]): string[] {
@@ -229,22 +241,27 @@ export class ScheduleShard {
   }
 
   #charge(): void {
-    const repeating = this.#window?.repeats.size ?? 0;
-    this.#memory.charge(INDEX_ENTRY_BYTES * this.waiting + REPEATING_ENTRY_BYTES * repeating);
+    const window = this.#scanned;
+    this.#memory.set(
+      onHeap(window ? indexBytes(window.live.totals.count, window.repeats.size) : 0),
+    );
   }
 
   #capacityFor(topic: TargetTopic | undefined): Pick<Circumstances, 'freeCapacity' | 'full'> {
-    if (this.#memory.isFull) {
+    const { whyStopped } = this;
+    if (whyStopped !== undefined)
+      return { freeCapacity: 0, full: refuse('SCHEDULES_FULL', whyStopped) };
+    const prefix = topic?.prefix ?? '';
+    if (this.#memory.isFull && !this.#memory.isSmallUser(this.#deps.bytesUnder(prefix))) {
       const why = this.#memory.whyRefused(
-        'more scheduled records',
+        `more scheduled records of topic ${topic?.name}`,
         'wait until some are due, cancel some',
       );
       return { freeCapacity: 0, full: refuse('SCHEDULES_FULL', why) };
     }
     const { maxWeight } = this.#deps;
     const detail = `${this.#name} may hold ${maxWeight} bytes, and topic ${topic?.name} has used its share; wait until some of its records are due, cancel some, or raise schedule.partition.max.bytes`;
-    const freeCapacity =
-      this.#window?.live.totals.capacityFor(topic?.prefix ?? '', maxWeight) ?? maxWeight;
+    const freeCapacity = this.#window?.live.totals.capacityFor(prefix, maxWeight) ?? maxWeight;
     return { freeCapacity, full: refuse('SCHEDULES_FULL', detail) };
   }
 
@@ -413,13 +430,20 @@ export class ScheduleShard {
       targets.isRestoring(target) ||
       (this.#busy.get(target) ?? Number.POSITIVE_INFINITY) < clock.monotonicMs() - HELD_MS;
     const limits = { budgetBytes, isHeld, isSuspended, isRemoved, nowMs: () => now().earliestMs };
-    const scan = async (): Promise<void> => {
-      if (this.isEnded) return;
+    const mayGoOn = (readShare: number): boolean => {
+      this.#charge();
+      if (!this.#memory.mayKeep(readShare)) this.#scanned = null;
+      return this.#scanned !== null;
+    };
+    const scan = async (): Promise<boolean> => {
+      if (this.isEnded) return true;
       const window = new Window(limits, [random.uint32(), random.uint32()]);
       this.#scanned = window;
-      await this.#log.scan(window, () => {
+      const isDone = await this.#log.scan(window, mayGoOn, () => {
         this.#window = this.#scanned;
+        this.#memory.loaded();
       });
+      if (!isDone) return false;
       meters.scans.add(1);
       const { unreadable } = window.live;
       if (unreadable > 0)
@@ -427,8 +451,12 @@ export class ScheduleShard {
           { partition: this.#name, unreadable },
           'records that this version cannot read are passed over',
         );
+      return true;
     };
-    this.#keepTrying(() => scans.run(scan));
+    this.#keepTrying(async () => {
+      while (!(await scans.run(scan)))
+        await this.#memory.awaitRoom(this.#deps.timers, this.#ending.signal);
+    });
   }
 
   /**

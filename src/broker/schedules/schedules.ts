@@ -19,7 +19,7 @@ import { STANDBY_ADVICE } from '../../metadata/standby.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { MISSED_TICKS_LEVEL, REPEAT_LEVEL, SCHEDULES_LEVEL } from '../../model/features.ts';
-import type { NodeId, TopicId } from '../../model/ids.ts';
+import type { NodeId, TopicId, TopicPartition } from '../../model/ids.ts';
 import { MEMORY_SHARES } from '../../model/memory-shares.ts';
 import { orThrow } from '../../model/refusal.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
@@ -170,6 +170,8 @@ export class Schedules implements TopicListener {
           MAX_WINDOW_BYTES,
           config.scheduleMemoryBytes / Math.max(MIN_SHARES, this.#shards.size),
         ),
+      bytesUnder: (prefix) =>
+        this.#shards.values().reduce((sum, shard) => sum + shard.bytesUnder(prefix), 0),
       now,
     };
   }
@@ -181,6 +183,10 @@ export class Schedules implements TopicListener {
 
   onPurged({ topicId }: TopicImage): void {
     for (const shard of this.#shards.values()) shard.purged(topicId);
+  }
+
+  whyStopped({ topic, partition }: TopicPartition): string | undefined {
+    return topic === SCHEDULED_TOPIC ? this.#shards.get(partition)?.whyStopped : undefined;
   }
 
   stop(): void {

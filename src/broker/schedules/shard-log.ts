@@ -102,9 +102,15 @@ export class ScheduleLog {
 
   /**
    * Gives the whole log to a new window. It calls `onEnd` in the turn in which it reaches the end
-   * of the log.
+   * of the log. Returns false if it has stopped before.
+   *
+   * @param mayGoOn is asked after each read, with the share of the log that has been read
    */
-  async scan(window: Window, onEnd: () => void): Promise<void> {
+  async scan(
+    window: Window,
+    mayGoOn: (share: number) => boolean,
+    onEnd: () => void,
+  ): Promise<boolean> {
     // A scan that has seen a record must see its tombstone, too. Compaction keeps those that a
     // subscriber lacks.
     const hold = { nextOffset: 0 as Offset, appended: ignore, offsetsMoved: ignore, ended: ignore };
@@ -114,12 +120,20 @@ export class ScheduleLog {
       window.ranges.addBatch(baseOffset, nextOffset, bytes.length);
       visitRecords(bytes, apply);
     };
+    const { startOffset } = this;
+    let readBytes = 0;
     try {
       for (let from = this.startOffset; from < this.endOffset; ) {
         await nextTurn(this.#deps.timers);
-        from = (await this.#readBatches(from, READ_BYTES, take)).next;
+        const { next, bytes } = await this.#readBatches(from, READ_BYTES, take);
+        [from, readBytes] = [next, readBytes + bytes];
+        if (!mayGoOn(readBytes / this.#partition.log.sizeInBytes)) return false;
       }
+      // The operator may delete the records of a shard that has lacked memory.
+      if (this.startOffset !== startOffset)
+        throw new ApiError(Errors.OFFSET_OUT_OF_RANGE, 'records were deleted during the scan');
       onEnd();
+      return true;
     } finally {
       this.#partition.unsubscribe(hold);
     }

@@ -8,11 +8,11 @@ import type { Caller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { NO_LEADER_EPOCH } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
+import { StateAccount } from '../../model/state-account.ts';
 import type { StateBudget } from '../../model/state-budget.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { readerError } from '../../replication/partition-lookup.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
-import { StateAccount } from '../limits/state-account.ts';
 import type { Queues } from '../queues/queues.ts';
 import { checkRanges } from './record-locks.ts';
 import {

@@ -2,11 +2,13 @@ import type { CoordinatorRuntime } from '../../coordinator/coordinator-runtime.t
 import type { KeyedBytes } from '../../coordinator/partition-log.ts';
 import type { PartitionedShard } from '../../coordinator/partition-shard.ts';
 import { coordinatorError, rethrow } from '../../coordinator/shard-errors.ts';
+import { onHeap } from '../../coordinator/shard-memory.ts';
 import { delay } from '../../env/abortable.ts';
 import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
 import { unskippedMs } from '../../env/test-time.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { ProducerId } from '../../model/ids.ts';
+import type { StateAccount } from '../../model/state-account.ts';
 import type { EnlistResponse } from '../../rpc/generated/varve/internal/v1/transaction_peer.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -40,16 +42,26 @@ import {
   type TransactionRecord,
   type Transactions,
 } from '../../transaction/transaction-state.ts';
-import type { StateAccount } from '../limits/state-account.ts';
 import { Retrier } from '../retrier.ts';
 import type { MarkerSender } from './marker-sender.ts';
 import type { TransactionMeters } from './transaction-meters.ts';
+
+/** What a transactional id takes in the heap. */
+const bytesOf = (id: string): number => 480 + 2 * id.length;
 
 export const transactionShard: PartitionedShard<Transactions, TransactionRecord> = {
   initial: noTransactions,
   replay: replayTransaction,
   encode: encodeTransactionRecord,
   decode: decodeTransactionRecord,
+  growth(before, after) {
+    let bytes = 0;
+    after.forEachChange(before, (id, old, now) => {
+      if (old === undefined) bytes += bytesOf(id);
+      if (now === undefined) bytes -= bytesOf(id);
+    });
+    return onHeap(bytes);
+  },
 };
 
 /**
@@ -57,8 +69,6 @@ export const transactionShard: PartitionedShard<Transactions, TransactionRecord>
  * than that takes.
  */
 const ENDING_MAX_WAIT_MS = 1_000;
-/** What a transactional id takes in the heap. */
-const bytesOf = (id: string): number => 480 + 2 * id.length;
 const SWEEP_MS = 60_000;
 const EXPIRED_AT_A_TIME = 500;
 const SWEPT_PER_TURN = 10_000;
@@ -100,7 +110,6 @@ export class TransactionShard {
   readonly #timeouts = new Map<string, Timer>();
   /** The requests that wait until the transaction of an id is complete. */
   readonly #waiting = new Map<string, Set<() => void>>();
-  #idBytes = 0;
 
   constructor(
     runtime: CoordinatorRuntime<Transactions, TransactionRecord, KeyedBytes>,
@@ -131,7 +140,6 @@ export class TransactionShard {
 
   end(): void {
     this.#deps.meters.shards.delete(this);
-    this.#deps.memory.charge(0);
     this.#ended.abort(new ApiError(Errors.NOT_COORDINATOR));
     for (const timer of this.#timeouts.values()) timer.cancel();
     for (const id of this.#waiting.keys()) this.#wake(id);
@@ -242,9 +250,6 @@ export class TransactionShard {
   }
 
   #follow(id: string, before: Transaction | undefined, now: StoredTransaction | undefined): void {
-    if (before === undefined) this.#idBytes += bytesOf(id);
-    if (now === undefined) this.#idBytes -= bytesOf(id);
-    this.#deps.memory.charge(this.#idBytes);
     if (now?.status === 'Ongoing' && before?.status === 'Ongoing' && isSameTransaction(before, now))
       return;
     this.#timeouts.get(id)?.cancel();

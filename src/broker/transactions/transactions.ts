@@ -43,7 +43,6 @@ import type { BrokerConfig } from '../broker-config.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 import type { CommitRequest } from '../groups/group-offsets.ts';
-import { StateAccount } from '../limits/state-account.ts';
 import { type PeerDeps, Peers, transactionPeerMethods } from '../peers/peer-services.ts';
 import type { ProducerIds } from '../produce/producer-ids.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
@@ -148,10 +147,6 @@ export class Transactions implements TopicListener {
 
   whyStopped(partition: TopicPartition): string | undefined {
     return this.#host.whyStopped(partition);
-  }
-
-  hasFailed(index: number): boolean {
-    return this.#host.hasFailed(index);
   }
 
   /**
@@ -344,14 +339,15 @@ function makeHost(
         segmentBytes: SEGMENT_BYTES,
       },
       shard: transactionShard,
+      stateKind: 'transactions',
       commitTimeoutMs: groupConfig.commitTimeoutMs,
-      open: (runtime, timers, index) =>
+      open: (runtime, timers, index, memory) =>
         new TransactionShard(runtime, {
           ...deps,
           timers,
           markers,
           meters,
-          memory: new StateAccount(deps.stateBudget, 'transactions', TRANSACTIONS_TOPIC),
+          memory,
           coordinatorEpoch: partition(index)!.leaderEpoch,
           // Not from the image, which may be ahead of this leader epoch.
           uncleanEpoch: partition(index)!.follower.protectedFrom ?? undefined,

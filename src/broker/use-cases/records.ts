@@ -2,8 +2,7 @@ import { producerCommand } from '../../access/wording.ts';
 import { checkRecordProtection } from '../../controller/topics/deletion-protection.ts';
 import { refuseNewProducer } from '../../log/derived/producers/producer-memory.ts';
 import { RemoteReadError } from '../../log/remote-logs.ts';
-import { GROUPS_TOPIC, liveTopic, TRANSACTIONS_TOPIC } from '../../metadata/image.ts';
-import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
+import { liveTopic } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { NO_LEADER_EPOCH, type ProducerId, type TopicId } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
@@ -23,6 +22,7 @@ import {
 } from '../fetch/fetch-session.ts';
 import type { SessionFetch, SessionRequest } from '../fetch/fetch-session-cache.ts';
 import type { SessionReader } from '../fetch/incremental-fetch.ts';
+import { whyShardStopped } from '../monitoring/stopped-shards.ts';
 import {
   awaitMarkers,
   deleteRecords,
@@ -205,18 +205,11 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
     needs: (topic) => [onTopic('Delete', topic)],
     refused: ({ error, detail }) => refusedOffset(error, detail),
     changes: (topic, partition, before) => [{ topic, partition, before }],
-    async run(
-      { clock, groups, queues, transactions, lookup, logger, metadata },
-      topic,
-      partition,
-      before,
-    ) {
+    async run(context, topic, partition, before) {
+      const { clock, lookup, logger, metadata } = context;
       await awaitMarkers(lookup, topic, partition, before, clock.monotonicMs() + MARKERS_MS);
       const deadlineMs = clock.monotonicMs() + DELETE_TIMEOUT_MS;
-      const isRepair =
-        (topic === GROUPS_TOPIC && groups.hasFailed(partition)) ||
-        (topic === TRANSACTIONS_TOPIC && transactions.hasFailed(partition)) ||
-        (topic === QUEUE_STATE_TOPIC && queues.coordinator.hasFailed(partition));
+      const isRepair = whyShardStopped(context, { topic, partition }) !== undefined;
       const refusal = checkRecordProtection(metadata.image, topic);
       if (refusal !== null) return refusedOffset(refusal.error, refusal.detail);
       const deleted = deleteRecords(lookup, topic, partition, before, deadlineMs, isRepair);

@@ -1,14 +1,19 @@
 import { PartitionShard } from '../../../src/coordinator/partition-shard.ts';
+import { onHeap, ShardMemory } from '../../../src/coordinator/shard-memory.ts';
 import { Errors } from '../../../src/model/errors.ts';
+import { StateBudget } from '../../../src/model/state-budget.ts';
 import { HeldTimers } from '../../support/held-timers.ts';
 
 /** A shard whose state is the text of all values. */
 export const texts = {
   initial: '',
   replay: (state, record) => state + record,
+  growth: (before, after) => onHeap(after.length - before.length),
   encode: (record) => ({ key: Buffer.from('k'), value: Buffer.from(record) }),
   decode: ({ value }) => (value === null ? undefined : Buffer.from(value).toString()),
 };
+
+export const largeBudget = () => new StateBudget({ heapBytes: 1e9, offHeapBytes: 1e9 }, () => {});
 
 export const settled = () => new Promise((resolve) => setImmediate(resolve));
 
@@ -69,6 +74,7 @@ export class MemoryPartition {
     const shard = new PartitionShard(settings, this, texts, {
       clock,
       timers,
+      memory: new ShardMemory(largeBudget(), 'texts', { topic: 'texts', partition: 0 }),
       onEnded,
       onFailed: (error) => failures.push(error),
       nextTurn: settled,

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { ShardHost } from '../../../src/coordinator/shard-host.ts';
 import { refuse } from '../../../src/model/refusal.ts';
 import { failure } from '../../support/api-failure.ts';
-import { MemoryPartition, texts } from './memory-partition.ts';
+import { largeBudget, MemoryPartition, texts } from './memory-partition.ts';
 
 /**
  * A coordinator that knows nothing of groups. Key "b" is in partition 0, which this broker leads;
@@ -30,6 +30,7 @@ function hostOfNotes(refusal?) {
       clock: { wallMs: () => 7, monotonicMs: () => 0 },
       timers: { after: () => ({ cancel() {} }), nextTurn: setImmediate },
       partition: (index) => (index === 0 ? led : undefined),
+      stateBudget: largeBudget(),
       topic: () => topic,
       createTopic: async (wanted) => {
         created.push(wanted);

@@ -1,14 +1,14 @@
 import { expect, test, vi } from 'vitest';
-import { StateAccount } from '../../../../src/broker/limits/state-account.ts';
+import { StateAccount } from '../../../../src/model/state-account.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 
 const LONG_NAME = 'x'.repeat(1_000);
 
-async function smallNode(nodes = 1) {
+async function smallNode(nodes = 1, heapBytes = 300_000) {
   const world = await clientWorld({
     nodes,
     settings: {
-      'state.heap.bytes': '300000',
+      'state.heap.bytes': `${heapBytes}`,
       'offsets.topic.num.partitions': '1',
       'transactional.id.expiration.ms': '30000',
     },
@@ -97,4 +97,16 @@ test.for([
   );
   expect([...totals.values()].filter((bytes) => bytes > 0)).toHaveLength(1);
   expect(totals.size).toBeGreaterThan(1);
+});
+
+test('a node that is full of the schedules of one topic takes those of another', async () => {
+  const { client, fill, kinds, run, failure } = await smallNode(1, 600_000);
+  await run(client.admin().createTopic({ name: 'u', partitionCount: 1 }));
+  await fill('schedules');
+  const producer = client.producer({ deliveryTimeoutMs: 1_000 });
+  const add = (n) => producer.schedule({ topic: 'u', id: `${n}`, value: 'v', everyMs: 3_600_000 });
+  for (let n = 0; n < 5; n++) await run(add(n));
+  expect((await failure(kinds.schedules.add(999))).message).toContain('of topic t');
+  await run(Promise.allSettled(Array.from({ length: 40 }, (_, n) => add(5 + n))));
+  expect((await failure(add(999))).message).toContain('of topic u');
 });

@@ -4,6 +4,7 @@ import { type Client, connect } from '../../../src/client/main.ts';
 import { sleep } from '../../load/clock.ts';
 import { ClusterNodes, ENTRY } from '../nodes.ts';
 import { loopback } from '../wires.ts';
+import { groups, schedules, transactionalIds } from './coordinators.ts';
 import { emptyQueues } from './empty-queues.ts';
 import { keyIndexes, segmentIndexes } from './indexes.ts';
 import { manyKeys, retries } from './jobs.ts';
@@ -15,6 +16,9 @@ export const STATE_LOADS: Readonly<Record<string, StateLoad>> = {
   retries,
   keys: manyKeys,
   queues: emptyQueues,
+  groups,
+  transactions: transactionalIds,
+  schedules,
   producers: shortProducers,
   'key-indexes': keyIndexes,
   'segment-indexes': segmentIndexes,

@@ -16,6 +16,8 @@ const EXTRAS: Threshold = { share: 0.5, times: 1 };
 const NEW_JOBS: Threshold = { share: 0.9, times: 10 };
 /** 90% for stored jobs, so that it can load again all that it has begun. */
 const STORED_JOBS: Threshold = { share: 0.95, times: 20 };
+/** Jobs that have begun may grow by this share of the budget beyond the room for new ones. */
+const SLACK_SHARE = 0.03;
 /** All queues have equal parts of this share, however full the node is. */
 const RESERVE_SHARE = 0.05;
 /** A small queue may exceed the budget up to this share, so that a healthy one goes on. */
@@ -67,6 +69,12 @@ export class QueueMemory {
     const own = pool.heldBytes(StateKind.jobs, this.#name);
     const shared = this.unloadedCount > 0 ? 0 : roomBelow(NEW_JOBS, pool, own);
     return Math.max(shared, this.#reserveIn(pool) - own);
+  }
+
+  /** Whether even the jobs that have begun must not grow. */
+  get isCramped(): boolean {
+    const { heap } = this.budget;
+    return this.roomIn(heap) < -SLACK_SHARE * Math.max(MIN_BYTES, heap.limitBytes);
   }
 
   /** Whether it can afford more ready keys than its workers need. */

@@ -14,7 +14,7 @@ export const WEIGHTS = {
   fatalError: 500,
   drop: 100,
   busyKey: 260,
-  /** The typed array of a key with two or more blocked records. */
+  /** The typed array of a key that blocks records. It counts from the first, as only that is stored. */
   blockedList: 250,
   throttledKey: 330,
   /** A record that was read ahead, without its bytes. */
@@ -23,6 +23,10 @@ export const WEIGHTS = {
   storedPartition: 450,
   storedChunk: 300,
 } as const;
+
+/** Each key that blocks records pays for a chunk, as its next job may be alone in one. */
+export const weighLayout = (chunks: number, blockingKeys: number): number =>
+  Math.max(chunks, blockingKeys) * WEIGHTS.chunk + blockingKeys * WEIGHTS.blockedList;
 
 /** Outside the heap. */
 export const BLOCKED_RECORD_BYTES = 2;
@@ -35,16 +39,18 @@ export const BLOCKED_RECORD_BYTES = 2;
 export function weighChunks(chunks: readonly Chunk[], hasThrottle: boolean): number {
   const errors = new SharedTexts();
   const startedKeys = new Set<number>();
-  let bytes = 0;
+  let [bytes, blockingKeys] = [0, 0];
   for (const chunk of chunks) {
     const { jobs, drops } = decodeChunk(chunk);
-    bytes += WEIGHTS.chunk + jobs.length * WEIGHTS.job + drops.length * WEIGHTS.drop;
-    for (const { lastError, fatalError, keyHash, startedKeyHash } of jobs) {
+    bytes += jobs.length * WEIGHTS.job + drops.length * WEIGHTS.drop;
+    for (const { lastError, fatalError, keyHash, startedKeyHash, blocksOthers } of jobs) {
       errors.replace('', lastError);
       if (fatalError !== undefined) bytes += WEIGHTS.fatalError;
       if (keyHash !== undefined) bytes += WEIGHTS.busyKey;
+      if (blocksOthers) blockingKeys++;
       if (hasThrottle && startedKeyHash !== undefined) startedKeys.add(startedKeyHash);
     }
   }
+  bytes += weighLayout(chunks.length, blockingKeys);
   return bytes + errors.bytes + startedKeys.size * WEIGHTS.throttledKey;
 }

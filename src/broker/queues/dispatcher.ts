@@ -120,7 +120,11 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   }
 
   find(place: TopicPartition): QueuePartition | undefined {
-    return this.#partitions.get(partitionName(place)) ?? this.leadAt(place)?.open();
+    return this.#partitions.get(partitionName(place));
+  }
+
+  awaits(place: TopicPartition): boolean {
+    return this.has(place) && !this.leadAt(place)?.isLoaded;
   }
 
   leadAt({ topic, partition }: TopicPartition): PartitionLead | undefined {

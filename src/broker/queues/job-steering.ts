@@ -16,8 +16,8 @@ const MAX_DROPS = 10_000;
 const RUNS = 'a worker runs it';
 const FINISHED = 'it is finished, or was redriven and has another id';
 
-// Both answer only after a save, which a leader that was deposed cannot make. They reject with
-// `ApiError`.
+// Both answer only after a save or a confirmation, which a leader that was deposed cannot get. They
+// reject with `ApiError`.
 
 /** Ends the waits of jobs. */
 export async function retryJobs(
@@ -37,7 +37,9 @@ export async function retryJobs(
     if (job !== undefined) return undefined;
     return offset < jobs.startOffset ? FINISHED : 'it is finished, or its turn has not come';
   });
-  await partition.save();
+  // An idle partition may be the snapshot of one at rest, which cannot save.
+  if (!partition.isIdle) await partition.save();
+  else if (!(await partition.source.isConfirmedLeader())) throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
   return { count: all ? waiting.length : chosen.size - skipped.length, skipped };
 }
 

@@ -126,9 +126,9 @@ export class PartitionLead implements Subscription, Loader {
     return this.obstacle === '' ? undefined : describeUnloaded(this.#partition, this.obstacle);
   }
 
-  /** Ends a rest. Undefined unless it is loaded. */
+  /** Ends a rest if memory allows. Undefined unless it is open then. */
   open(): QueuePartition | undefined {
-    if (this.isResting) this.#serve(this.#saved!);
+    if (this.isResting && this.#deps.memory.mayOpen(0)) this.#serve(this.#saved!);
     return this.#open?.partition;
   }
 

@@ -82,9 +82,9 @@ export class PartitionLeads {
   /** Opens the resting partitions that have records. Returns false if some wait for memory. */
   openUnread(): boolean {
     for (const lead of this.#unread) {
-      if (lead.isResting && !this.#deps.memory.mayOpen(0)) return false;
-      this.#unread.delete(lead);
       lead.open();
+      if (lead.isResting) return false;
+      this.#unread.delete(lead);
     }
     return true;
   }

@@ -67,6 +67,11 @@ export class PartitionMemory {
     return this.#queue.readsFreely;
   }
 
+  isCramped(): boolean {
+    this.charge();
+    return this.#jobs.isCramped;
+  }
+
   /** Whether it may look at another new record. Hot path. */
   mayBegin(): boolean {
     if (!this.#hasPlenty && this.#jobs.waiting.unblockedCount >= ENOUGH_KEYS) return false;
@@ -98,6 +103,7 @@ export class PartitionMemory {
     );
     this.#maxBlocked = Math.max(1, Math.min(MAX_BLOCKED, blockedCount + blockable));
     this.#hasPlenty = this.#queue.hasPlenty;
+    this.#jobs.isCramped = this.#queue.isCramped;
   }
 
   /** Sets the total of the records that are at hand or being read. */

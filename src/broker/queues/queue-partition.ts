@@ -26,6 +26,8 @@ import type { SavedJobs } from './saved-jobs.ts';
 
 /** The most jobs that run, are dying, or wait for a save. It bounds the size of a save. */
 const MAX_ACTIVE = 10_000;
+/** A dying job takes three times the memory of a waiting one, so few may pile up on a full node. */
+const FEW_DYING = 100;
 const BETWEEN_WARNINGS_MS = 10_000;
 /** A lock is saved so much later, as the outcome of a quick job makes that needless. */
 const LOCK_DELAY_MS = 5;
@@ -312,6 +314,7 @@ export class QueuePartition {
 
   get #mayOffer(): boolean {
     if (!this.#copyGate.isOpen) return false;
+    if (this.jobs.dyingCount >= FEW_DYING && this.memory.isCramped()) return false;
     return this.#running + this.#unsaved.length + this.jobs.dyingCount < MAX_ACTIVE;
   }
 

@@ -225,10 +225,11 @@ export class Queues implements TopicListener {
   /** @throws ApiError also UNKNOWN_TOPIC_OR_PARTITION or NOT_LEADER_OR_FOLLOWER */
   partitionAt(place: JobPartition): QueuePartition {
     const dispatcher = this.#dispatcherOf(place.queue);
-    const partition = dispatcher.find(place);
+    const lead = dispatcher.leadAt(place);
+    const partition = lead?.open();
     if (partition !== undefined) return partition;
     const name = partitionName(place);
-    const obstacle = dispatcher.leadAt(place)?.obstacle;
+    const obstacle = lead?.isResting ? 'it has no memory to open them' : lead?.obstacle;
     throw dispatcher.has(place)
       ? new ApiError(
           Errors.NOT_LEADER_OR_FOLLOWER,

@@ -285,7 +285,7 @@ export class WorkerSession implements Worker {
     if (!this.#keepsUp) return;
     this.#claims = this.#claims.flatMap((claims) => {
       const partition = this.#host.find(claims);
-      if (partition === undefined && this.#host.has(claims)) return claims;
+      if (this.#host.awaits(claims)) return claims;
       const lockIds = claims.lockIds.filter((lockId) => {
         const job = partition?.reclaim(lockId);
         if (job === 'later') return true;

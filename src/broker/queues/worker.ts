@@ -32,10 +32,10 @@ export interface WorkerHost {
   wake(): void;
   /** A worker has finished a job without running it. */
   skipped(): void;
-  /** Undefined unless this broker leads the partition, and has loaded its jobs. */
+  /** Undefined unless this broker leads the partition, and has it open. One at rest has no locks. */
   find(place: TopicPartition): QueuePartition | undefined;
-  /** Whether the queue has the partition, at any broker. */
-  has(place: TopicPartition): boolean;
+  /** Whether the queue has the partition, and this broker has not loaded it. */
+  awaits(place: TopicPartition): boolean;
 }
 
 /**

@@ -40,7 +40,7 @@ export const jobUseCases: UseCaseTable<JobUseCases> = {
     needs,
     changes: ({ place, offsets, all }) => [{ ...place, offsets: offsets.join(), all }],
     run: async (context, request) =>
-      await retryJobs(context.queues.partitionAt(placeOf(request)), request),
+      await retryJobs(context.queues.viewAt(placeOf(request)), request),
   },
   dropJobs: {
     needs,

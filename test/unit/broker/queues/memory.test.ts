@@ -279,3 +279,67 @@ test('nor is an erased one', async () => {
   await world.pass(30_000);
   expect(seen).toEqual(['first#1', 'null#1']);
 });
+
+test('a key weighs as much when it is loaded as when its blocked records are found', async () => {
+  const { work, client, pass, run, budget, restartWith } = await smallWorld(
+    '64MiB',
+    { order: 'key' },
+    4,
+  );
+  const jobs = upTo(12_000).map((n) => ({ topic: 't', key: `${n % 4_000}`, value: n }));
+  await run(client.producer({ key: 'string', value: 'json' }).sendBatch(jobs));
+  const { queue } = work(later, { concurrency: 1_000 });
+  await pass(2_000);
+  await run(queue.close());
+  await restartWith('2560KiB');
+  expect(budget().heap.heldBytes('jobs')).toBeGreaterThan(1e6);
+  expect(budget().heap.freeBytes).toBeGreaterThan(0);
+});
+
+/** A node that is full of jobs which wait for their second attempt. */
+async function afterOutage(spec) {
+  const world = await smallWorld('2MiB', { backoff: HOUR, ...spec });
+  const { queue } = world.work(fail, { concurrency: 1_000 });
+  await world.send(upTo(8_000));
+  await world.pass(2_000);
+  await world.run(queue.close());
+  await world.run(world.admin.retryJobs('q', { all: true }));
+  return world;
+}
+
+test('retries that fail with errors of their own stay within the budget', async () => {
+  const { work, pass, budget, run, admin } = await afterOutage({});
+  const failOwn = ({ value }) =>
+    Promise.reject(Object.assign(new Error(`${value}`), { stack: '' }));
+  const { seen } = work(failOwn, { concurrency: 100 });
+  await pass(3_000);
+  expect(seen.length).toBeGreaterThan(6_000);
+  expect(budget().heap.heldBytes()).toBeLessThan(0.95 * budget().heap.limitBytes);
+  const { jobs } = await run(admin.listJobs('q', { limit: 1_000 }));
+  expect(jobs.at(-1).lastError).toContain('memory');
+});
+
+test('so do jobs that wait to become dead letters', async () => {
+  const { work, pass, budget, run, admin, counts, sleep } = await afterOutage({ attempts: 2 });
+  await run(admin.deleteTopic('q.dead-letters'));
+  // A worker would take a thousand quicker jobs ahead, which nothing can keep from dying.
+  work(() => sleep(20).then(fail), { concurrency: 100 });
+  await pass(3_000);
+  expect(budget().heap.freeBytes).toBeGreaterThan(0);
+  await run(admin.createQueue('q', { topics: ['t'], attempts: 1 }));
+  await pass(30_000);
+  expect(await counts()).toEqual({ ...IDLE, dead: 8_000 });
+});
+
+test('on a full node, retries and drops leave partitions at rest', async () => {
+  const { send, pass, budget, run, admin, failure } = await smallWorld('2MiB', {}, 16);
+  await send([1]);
+  const { heap } = budget();
+  heap.charge({ kind: 'jobs', name: 'other' }, 2 * heap.limitBytes);
+  await pass(6_000);
+  const before = heap.heldBytes();
+  await run(admin.retryJobs('q', { all: true }));
+  const error = await failure(admin.dropJobs('q', { ids: ['t/15/0'] }, { timeoutMs: 500 }));
+  expect(error.message).toContain('no memory');
+  expect(heap.heldBytes()).toBeLessThanOrEqual(before);
+});

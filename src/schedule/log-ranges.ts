@@ -1,3 +1,5 @@
+import { firstIndex } from '../model/first-index.ts';
+
 /** Smaller reads would cost more than they save. A larger batch is a range by itself. */
 const RANGE_BYTES = 128 * 1024;
 /** From this many ranges on, neighbours with few entries become one. */
@@ -99,13 +101,7 @@ export class LogRanges {
 
   /** The index of the first range that ends after the offset. */
   #indexOf(offset: number): number {
-    let [low, high] = [0, this.#all.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (this.#all[middle]!.to > offset) high = middle;
-      else low = middle + 1;
-    }
-    return low;
+    return firstIndex(this.#all.length, (at) => this.#all[at]!.to > offset);
   }
 
   /**

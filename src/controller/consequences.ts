@@ -21,7 +21,7 @@ export function planConsequences(
   markDeadLetterTopics(plan, before);
   noteNewCopies(plan, before);
   recognizeKindsAtUpgrade(plan, before);
-  adoptQueueTopics(plan);
+  adoptQueueTopics(plan, before);
   limitAgeOfQueueStates(plan);
   adoptHolds(plan, before, context.config.access);
   followReaders(plan, before, context.config.access);

@@ -198,7 +198,8 @@ export class ShardHost<State, Rec, Service extends ShardService> {
 
   async #whenLoaded({ shard, loading }: Hosted<State, Rec, Service>): Promise<Service> {
     const { whyWaiting } = shard;
-    if (whyWaiting !== undefined) throw new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS, whyWaiting);
+    if (whyWaiting !== undefined)
+      throw new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS, whyWaiting);
     const late = Promise.withResolvers<never>();
     const timer = this.#deps.timers.after(LOAD_MAX_WAIT_MS, () =>
       late.reject(new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS)),

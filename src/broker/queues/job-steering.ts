@@ -39,7 +39,8 @@ export async function retryJobs(
   });
   // An idle partition may be the snapshot of one at rest, which cannot save.
   if (!partition.isIdle) await partition.save();
-  else if (!(await partition.source.isConfirmedLeader())) throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
+  else if (!(await partition.source.isConfirmedLeader()))
+    throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
   return { count: all ? waiting.length : chosen.size - skipped.length, skipped };
 }
 

@@ -1,5 +1,4 @@
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
-import { jobTopicsOf } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { StateBudget } from '../../model/state-budget.ts';
 import { queuesFit } from '../../queue/queue-memory.ts';
@@ -15,11 +14,14 @@ export function demandRoomForQueue(
   budget: StateBudget,
   topics: readonly string[],
 ): void {
-  const partitions = [...image.queues.values()]
-    .flatMap((queue) => jobTopicsOf(queue))
-    .concat(topics)
-    .reduce((sum, name) => sum + (topicByName(image, name)?.partitions.length ?? 0), 0);
+  const readers = new Map<string, number>();
+  for (const queue of [...image.queues.values(), { topics }])
+    for (const name of queue.topics) readers.set(name, (readers.get(name) ?? 0) + 1);
   const queues = image.queues.size + 1;
+  // Each queue also reads its redrive topic.
+  let partitions = queues;
+  for (const [name, count] of readers)
+    partitions += count * (topicByName(image, name)?.partitions.length ?? 0);
   if (queuesFit(budget, queues, partitions / Math.max(1, image.brokers.size - 1))) return;
   throw new ApiError(
     Errors.POLICY_VIOLATION,

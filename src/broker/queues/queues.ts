@@ -153,15 +153,12 @@ export class Queues implements TopicListener {
           { queue: name, topics: ended },
           'nobody may work on these jobs any more, so retention no longer waits for them',
         );
-      dispatcher.follow(
-        queue,
-        jobTopicsOf(queue).map((topic) => this.#topics.get(topic)),
-      );
-      for (const topic of jobTopicsOf(queue)) {
-        const { known } = this.#topics.get(topic);
+      const topics = jobTopicsOf(queue).map((topic) => this.#topics.get(topic));
+      dispatcher.follow(queue, topics);
+      for (const { known } of topics) {
         if (known === undefined || !holdsRetentionOf(queue, known)) continue;
-        if (!this.#holders.has(topic)) this.#holders.set(topic, []);
-        this.#holders.get(topic)!.push(dispatcher);
+        if (!this.#holders.has(known.name)) this.#holders.set(known.name, []);
+        this.#holders.get(known.name)!.push(dispatcher);
       }
     }
     if (!this.#isMeasuring && this.#dispatchers.size > 0)

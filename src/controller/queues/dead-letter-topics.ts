@@ -8,6 +8,7 @@ import {
   hasDeadLetters,
   QUEUE_STATE_TOPIC,
   type QueueImage,
+  queueOfRedriveTopic,
   redriveTopicOf,
 } from '../../metadata/queues.ts';
 import { storesKinds } from '../../metadata/topic-kinds.ts';
@@ -44,10 +45,25 @@ export function ensureQueueTopics(plan: ChangePlan, queue: Queue, context: Decis
   }
 }
 
+/** The queues that have changed, or whose own topics have. A change of the level touches all. */
+function touchedQueues(before: MetadataImage, image: MetadataImage): Queue[] {
+  if (image.features !== before.features) return [...image.queues.values()];
+  const [queues, topics] = [new Set<string | undefined>(), new Set<string>()];
+  image.queues.forEachChange(before.queues, (name) => queues.add(name));
+  image.topics.forEachChange(before.topics, (_, __, topic) => {
+    if (topic === undefined) return;
+    topics.add(topic.name);
+    queues.add(queueOfRedriveTopic(topic.name));
+  });
+  return [...image.queues.values()].filter(
+    ({ name, deadLetters }) => queues.has(name) || topics.has(deadLetters),
+  );
+}
+
 /** Gives a kind to a topic that has taken the name of a queue's topic, such as after a deletion. */
-export function adoptQueueTopics(plan: ChangePlan): void {
+export function adoptQueueTopics(plan: ChangePlan, before: MetadataImage): void {
   if (!storesKinds(plan.image)) return;
-  for (const { name, adopted } of [...plan.image.queues.values()].flatMap(topicsOf)) {
+  for (const { name, adopted } of touchedQueues(before, plan.image).flatMap(topicsOf)) {
     const topic = topicByName(plan.image, name);
     if (topic !== undefined && topic.kind === undefined)
       plan.addWithoutLimit(adopt(plan.image, topic, adopted));
@@ -58,7 +74,7 @@ export function adoptQueueTopics(plan: ChangePlan): void {
 export function markDeadLetterTopics(plan: ChangePlan, before: MetadataImage): void {
   const { image } = plan;
   if (!hasLifeCycleLevel(image)) return;
-  const topics = [...image.queues.values()]
+  const topics = touchedQueues(before, image)
     .flatMap(({ name, deadLetters }) => [deadLetters, redriveTopicOf(name)])
     .flatMap((name) => topicByName(image, name) ?? []);
   // Only its name tells of a topic whose queue was deleted before the upgrade.

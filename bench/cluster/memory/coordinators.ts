@@ -24,9 +24,10 @@ export const groups: StateLoad = async (scene) => {
       ...{ topic: TOPIC, partition },
       ...{ offset: n, metadata: '' },
     }));
-    const response = await coordinators(groupId, groupMethods.resetOffsets, { groupId, offsets });
-    const error = response.offsets.find((each) => each.error !== undefined)?.error;
-    if (error !== undefined) throw new Error(error.message);
+    await coordinators(groupId, groupMethods.resetOffsets, { groupId, offsets }, (response) => {
+      const error = response.offsets.find((each) => each.error !== undefined)?.error;
+      if (error !== undefined) throw new Error(error.message);
+    });
   };
   const { taken, text } = await offer(scene.scaled(200_000), commit);
   await commit(taken[0]!);
@@ -159,13 +160,17 @@ function coordinatorsOf({ nodes, client }: Scene, topic: string) {
     key: string,
     method: Method<Request, Response>,
     request: Request,
+    check?: (response: Response) => void,
   ): Promise<Response> => {
     for (let attempt = 1; ; attempt++) {
       const used = known;
       const { partitions } = await used;
       const { leaderId } = partitions[partitionOfKey(key, partitions.length)]!;
       try {
-        return await call(channels.get(leaderId)!, method, request, { timeoutMs: 30_000 });
+        const channel = channels.get(leaderId)!;
+        const response = await call(channel, method, request, { timeoutMs: 30_000 });
+        check?.(response);
+        return response;
       } catch (error) {
         if (isRefusal(error) || attempt === ATTEMPTS) throw error;
         await sleep(500);

@@ -118,7 +118,7 @@ function warnOfDeleted(log: Log, beforeOffset: number, logger: Logger): void {
   const place = JSON.stringify({ ...log.topicPartition, beforeOffset });
   logger.warn(
     {},
-    `${nameOf(log)}: the records before offset ${beforeOffset} were deleted in Kafka, and can be read again here; before readers start, call admin.deleteRecords([${place}])`,
+    `${nameOf(log)}: the records before offset ${beforeOffset} seem to have been deleted in Kafka, and can be read again here; if that is Kafka's earliest offset, call admin.deleteRecords([${place}])`,
   );
 }
 

@@ -151,7 +151,14 @@ test('damage in another log is reported together with what was adopted', async (
 
 test.each([
   [0, []],
-  [2, [expect.stringMatching(/^t-0: the records before offset 2 were deleted .*"beforeOffset":2/)]],
+  [
+    2,
+    [
+      expect.stringMatching(
+        /^t-0: the records before offset 2 seem to have been deleted .*"beforeOffset":2/,
+      ),
+    ],
+  ],
 ])('a log that began at offset %i for its readers', async (start, warnings) => {
   using folder = new TemporaryFolder();
   const { foreign, own } = await twoClusters(folder);

@@ -29,7 +29,7 @@ const steps = fc.array(
   { maxLength: 60, size: 'max' },
 );
 
-test('every broker may send once the reader has taken all, and none gets credit for a full buffer', () => {
+test('every broker may send once the reader has taken all, and only a new one gets credit for a full buffer', () => {
   fc.assert(
     fc.property(fc.constantFrom(1, 200, 10_000, 16_000_000), steps, (totalBytes, drawn) => {
       const budget = new PrefetchBudget(totalBytes);
@@ -56,7 +56,8 @@ test('every broker may send once the reader has taken all, and none gets credit 
         const live = streams.filter(({ isOpen }) => isOpen);
         const share = Math.ceil(totalBytes / live.length);
         if (unreadBytes() === 0) for (const { credit } of live) expect(credit).toBeGreaterThan(0);
-        if (streams.some(({ credit }, each) => credit > (before[each] ?? 0))) {
+        if (kind === 'open') expect(streams.at(-1).credit).toBeGreaterThan(0);
+        else if (streams.some(({ credit }, each) => credit > before[each])) {
           const granted = live.reduce((sum, { credit }) => sum + Math.min(credit, share), 0);
           expect(granted + unreadBytes()).toBeLessThanOrEqual(share * live.length);
         }

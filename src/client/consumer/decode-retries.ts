@@ -25,8 +25,8 @@ export interface Attempts<T> {
   decode(): Promise<T>;
   isWanted(): boolean;
   /**
-   * Its time counts only once no record that failed earlier is retried. An outage then makes one
-   * record unreadable in each `decodeRetryMs`, however many were being decoded.
+   * Such records become unreadable in the order of their partition, and only one of all in each
+   * `decodeRetryMs`. An outage then skips no more records because many were being decoded.
    */
   readonly isSerial?: boolean;
 }
@@ -39,10 +39,9 @@ export class DecodeRetries {
   readonly #mayWarn: (message: string) => boolean;
   readonly #pending = new Set<Pending>();
   #isCheckDue = false;
-  /** The serial records that are being retried, the oldest first. */
-  readonly #failing = new Set<object>();
-  /** When the first of them became the first. */
-  #firstSinceMs = 0;
+  /** The serial records that are being retried. */
+  readonly #failing = new Set<RecordPlace>();
+  #lastGivenUpMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     { decodeRetryMs = 30_000 }: { readonly decodeRetryMs?: number },
@@ -63,32 +62,23 @@ export class DecodeRetries {
     try {
       return await this.#watch(first, attempts);
     } catch (failure) {
-      if (attempts.isSerial) this.#join(attempts);
+      if (attempts.isSerial) this.#failing.add(attempts.place);
       return await this.#retry(failure, attempts);
     } finally {
-      this.#leave(attempts);
+      this.#failing.delete(attempts.place);
     }
   }
 
-  #join(attempts: object): void {
-    if (this.#failing.size === 0) this.#firstSinceMs = this.#env.clock.monotonicMs();
-    this.#failing.add(attempts);
-  }
-
-  #leave(attempts: object): void {
-    if (this.#isFirst(attempts)) this.#firstSinceMs = this.#env.clock.monotonicMs();
-    this.#failing.delete(attempts);
-  }
-
-  #isFirst(attempts: object): boolean {
-    const [first] = this.#failing;
-    return first === attempts;
-  }
-
-  #isLast(attempts: Attempts<unknown>, retry: Retry): boolean {
-    if (!attempts.isSerial || this.#timeoutMs === 0) return retry.isLast;
-    const waitedMs = this.#env.clock.monotonicMs() - this.#firstSinceMs;
-    return this.#isFirst(attempts) && waitedMs + retry.pauseMs >= this.#timeoutMs;
+  /** For a record whose own time is over. True counts as its turn. */
+  #takeTurnToGiveUp({ place, isSerial }: Attempts<unknown>): boolean {
+    if (!isSerial || this.#timeoutMs === 0) return true;
+    const nowMs = this.#env.clock.monotonicMs();
+    if (nowMs - this.#lastGivenUpMs < this.#timeoutMs) return false;
+    for (const { topic, partition, offset } of this.#failing)
+      if (topic === place.topic && partition === place.partition && offset < place.offset)
+        return false;
+    this.#lastGivenUpMs = nowMs;
+    return true;
   }
 
   /** A promise that never settles must neither go unnoticed, nor keep a reader from ending. */
@@ -132,7 +122,7 @@ export class DecodeRetries {
     let failure = first;
     while (failure instanceof TransientFailure) {
       const err = failure.cause;
-      if (this.#isLast(attempts, retry) || !isWanted()) throw err;
+      if (!isWanted() || (retry.isLast && this.#takeTurnToGiveUp(attempts))) throw err;
       this.#warn(message, place, err);
       await retry.pause();
       if (!isWanted()) throw err;

@@ -15,6 +15,7 @@ const LEAST_GRANT_BYTES = 1024 * 1024;
 export class PrefetchBudget {
   totalBytes: number;
   readonly #members = new Set<PrefetchMember>();
+  readonly #granted = new WeakSet<PrefetchMember>();
   #withheldBytes = 0;
 
   constructor(totalBytes: number) {
@@ -49,9 +50,12 @@ export class PrefetchBudget {
     // Credit cannot be revoked, so what an idle stream has beyond its share must not count.
     for (const { creditBytes } of this.#members) free += Math.max(0, share - creditBytes);
     for (const member of this.#members) {
-      const bytes = Math.min(share - member.creditBytes, free);
+      // A broker lends to quiet partitions only as much credit as it has once had.
+      const most = this.#granted.has(member) ? free : Math.max(free, least);
+      const bytes = Math.min(share - member.creditBytes, most);
       if (bytes < least) continue;
       free -= bytes;
+      this.#granted.add(member);
       this.leave(member);
       this.join(member);
       member.grant(bytes);

@@ -26,6 +26,8 @@ test.each([
 
 test('streams take turns at what a full buffer frees', () => {
   const { budget, streams, credits } = budgetOf(1000, [0, 0]);
+  budget.grantAll();
+  for (const stream of streams) stream.creditBytes = 0;
   budget.withhold(1000);
   budget.grantAll();
   expect([credits(), budget.isExhausted]).toEqual([[0, 0], true]);

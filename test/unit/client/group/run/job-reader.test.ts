@@ -69,6 +69,22 @@ test.each([
   expect(begun.size).toBeLessThanOrEqual(2 * 16 + 12);
 });
 
+test('a retry that hangs does not keep the bad record of another partition from being skipped', async () => {
+  const { send, join, pass } = await groupWorld(2);
+  await send([0]);
+  let attempts = 0;
+  const value = decodedBy(async (at) => {
+    if (at === 0 && attempts++ > 0) await new Promise(() => {});
+    if (at < 2) throw new Error('bad');
+    return at;
+  });
+  const values = valuesOf(join({ value, decodeRetryMs: 3_000, onUnreadable: 'skip' }));
+  await pass(1_000);
+  await send([1, 2], () => ({ partition: 1 }));
+  await pass(4_000);
+  expect(values).toEqual([2]);
+});
+
 test('all records before an unreadable one are handled, and none after it', async () => {
   const { send, join, sleep, failure } = await groupWorld();
   await send([...numbers(0, 50), '{', 51], (at) => ({ key: at < 50 ? 'slow' : `${at}` }));

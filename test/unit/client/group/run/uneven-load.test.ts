@@ -324,14 +324,15 @@ test('a broker with 1,024 bytes of metadata: a leave repeats nothing', async () 
 });
 
 test.each([
-  [2, 'none'],
-  [2, 'gzip'],
-  [400, 'none'],
-  [400, 'gzip'],
+  [2, 'none', ''],
+  [2, 'gzip', ''],
+  [400, 'none', ''],
+  [400, 'gzip', ''],
+  [2, 'none', 'on a new stream'],
 ])(
-  '%i records of a quiet partition pass backlogs whose batches fill the buffer: %s',
-  async (count, compression) => {
-    const { client, join, pass, run, sleep, warnings } = await groupWorld(101);
+  '%i records of a quiet partition pass backlogs whose batches fill the buffer: %s %s',
+  async (count, compression, isNewStream) => {
+    const { client, join, pass, run, sleep, warnings, wire } = await groupWorld(101);
     const p = client.producer({ value: 'string', compression });
     for (const _ of [0, 1])
       for (const partition of numbers(0, 100))
@@ -344,6 +345,8 @@ test.each([
       return sleep(20);
     });
     await pass(2000);
+    if (isNewStream) wire.dropStreams(1);
+    await pass(1000);
     await run(
       p.sendBatch(Array(count).fill({ topic: 't', partition: 100, value: 'x'.repeat(500) })),
     );

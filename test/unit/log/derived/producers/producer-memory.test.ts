@@ -123,18 +123,19 @@ describe('the memory of producers', () => {
   it('saves a snapshot as it was taken, while appends go on', async () => {
     const world = await worldWith(4 * MIB);
     sendAll(world, 0, 9000);
+    for (const sequence of [1, 2, 3, 4]) send(world, 8999, sequence);
     const turns = vi.spyOn(world.env.timers, 'nextTurn');
     world.log.roll();
-    for (let sequence = 1; sequence < 7; sequence++) send(world, 8999, sequence);
+    send(world, 8999, 5);
     await world.settle(1000);
-    const path = `${FOLDER}/00000000000000009000.producers`;
+    const path = `${FOLDER}/00000000000000009004.producers`;
     const bytes = await world.run(world.env.files.readFile(path));
     const states = [...decodeOwnProducers(bytes).states];
     expect(states).toHaveLength(9000);
-    expect(states.at(-1)!.batches).toMatchObject([{ lastSequence: 0 }]);
+    expect(states.at(-1)!.batches.map((each) => each.lastSequence)).toEqual([0, 1, 2, 3, 4]);
     expect(turns.mock.calls.length).toBeGreaterThanOrEqual(4);
-    // The released format: a head, a count, and each producer with one batch.
-    expect(bytes.length).toBe(14 + 4 + 9000 * 55);
+    // The released format: a head, a count, the producers and their batches.
+    expect(bytes.length).toBe(14 + 4 + 9000 * 31 + 9004 * 24);
   });
 
   it('is given back when the log is emptied or deleted', async () => {

@@ -58,7 +58,7 @@ export class ClusterNodes {
   }
 
   /** Resolves when the node serves. */
-  async start(id: number): Promise<void> {
+  async start(id: number, readyMs = READY_MS): Promise<void> {
     const { voterPort = 9093 } = this.#options;
     const voters = this.ids
       .map((each) => `${each}@${this.#wires.host(each)}:${voterPort}`)
@@ -83,7 +83,7 @@ export class ClusterNodes {
       if (this.#processes.get(id) === child) this.#processes.delete(id);
     });
     await new Promise<void>((resolve, reject) => {
-      const late = setTimeout(() => reject(new Error(`node ${id} does not start`)), READY_MS);
+      const late = setTimeout(() => reject(new Error(`node ${id} does not start`)), readyMs);
       createInterface({ input: child.stdout }).on('line', (line) => {
         clearTimeout(late);
         if (line.includes('"ready"')) resolve();

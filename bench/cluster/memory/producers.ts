@@ -8,6 +8,8 @@ import { PARTITIONS, type Scene, type StateLoad, TOPIC } from './state-load.ts';
 const FIRST_ID = 1e9;
 const AT_A_TIME = 200;
 const ATTEMPTS = 60;
+/** A node with less memory than before also parks most of its producers. */
+const SMALL_START_MS = 180_000;
 
 /**
  * Each producer writes one record to each partition. In the end two nodes restart with them, one of
@@ -37,7 +39,9 @@ export const shortProducers: StateLoad = async (scene) => {
   const stored = await sendOld();
   return async () => {
     scene.limits.set(3, 512);
-    await scene.nodes.start(3);
+    const startMs = performance.now();
+    await scene.nodes.start(3, SMALL_START_MS);
+    console.log(`  node 3 started in ${Math.round((performance.now() - startMs) / 1000)} s`);
     await leadAgain(scene);
     await scene.nodes.end(2, 'SIGTERM');
     await scene.nodes.start(2);

@@ -126,13 +126,24 @@ export function findBatch(
   return undefined;
 }
 
-export const entryOf = (state: ProducerState): ProducerEntry =>
-  state.batches.reduce<ProducerEntry>(withBatch, [
-    state.epoch,
-    state.coordinatorEpoch,
-    state.currentTxnFirstOffset,
-    state.lastAppendMs,
-  ]);
+/** Sized once: a start makes millions of them. */
+export function entryOf(state: ProducerState): ProducerEntry {
+  const batches = state.batches.slice(-REMEMBERED_BATCHES);
+  const entry = new Array<number>(HEADER_LENGTH + batches.length * BATCH_LENGTH) as ProducerEntry;
+  entry[LAST_APPEND_MS] = state.lastAppendMs;
+  entry[EPOCH] = state.epoch;
+  entry[COORDINATOR_EPOCH] = state.coordinatorEpoch;
+  entry[TXN_FIRST_OFFSET] = state.currentTxnFirstOffset;
+  let at = HEADER_LENGTH;
+  for (const batch of batches) {
+    entry[at + LAST_SEQUENCE] = batch.lastSequence;
+    entry[at + FIRST_OFFSET] = batch.firstOffset;
+    entry[at + LAST_OFFSET] = batch.lastOffset;
+    entry[at + TIMESTAMP_MS] = batch.timestampMs;
+    at += BATCH_LENGTH;
+  }
+  return entry;
+}
 
 export function stateOf(id: ProducerId, entry: ProducerEntry): ProducerState {
   const [epoch, coordinatorEpoch, currentTxnFirstOffset, lastAppendMs] = entry;

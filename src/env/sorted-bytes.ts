@@ -1,3 +1,4 @@
+import { firstIndex } from '../model/first-index.ts';
 import type { StoreOperation, StoreRange } from './ports.ts';
 
 type Entry = readonly [key: Uint8Array, value: Uint8Array];
@@ -40,14 +41,7 @@ export class SortedBytes {
 
   /** The index of the first key that is not below `key`. */
   #indexOf(key: Uint8Array): number {
-    let low = 0;
-    let high = this.#entries.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (isBelow(this.#entries[middle]![0], key)) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstIndex(this.#entries.length, (at) => !isBelow(this.#entries[at]![0], key));
   }
 }
 

@@ -1,3 +1,4 @@
+import { firstIndex } from '../model/first-index.ts';
 import type { TopicImage } from './image.ts';
 import type { LetterRange } from './metadata-records.ts';
 
@@ -71,12 +72,6 @@ export function offsetsIn(
 
 /** The first offset from this one on that no range of `offsetsIn` covers. */
 export function firstOutside(ranges: readonly OffsetRange[], offset: number): number {
-  let [low, high] = [0, ranges.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (ranges[middle]!.to <= offset) low = middle + 1;
-    else high = middle;
-  }
-  const range = ranges[low];
+  const range = ranges[firstIndex(ranges.length, (at) => ranges[at]!.to > offset)];
   return range !== undefined && range.from <= offset ? range.to : offset;
 }

@@ -1,3 +1,4 @@
+import { firstIndex } from '../../model/first-index.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type {
   BrokerLoad,
@@ -63,13 +64,7 @@ class Broker {
 
   /** The index of the first partition that is not smaller. */
   indexOf(size: Pick<Partition, 'grains' | 'share'>): number {
-    let [low, high] = [0, this.held.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (bySize(this.held[middle]!, size) < 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstIndex(this.held.length, (at) => bySize(this.held[at]!, size) >= 0);
   }
 
   /** The partitions that may go to another broker, those nearest to a size first. */

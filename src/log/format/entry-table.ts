@@ -80,18 +80,3 @@ export class EntryTable {
     this.#view = new DataView(bytes.buffer);
   }
 }
-
-/**
- * Binary search for the first index below `count` for which `isBeyond` is true; `count` if there is
- * none. `isBeyond` must be true for all indexes after that one too.
- */
-export function firstBeyond(count: number, isBeyond: (index: number) => boolean): number {
-  let low = 0;
-  let high = count;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isBeyond(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
-}

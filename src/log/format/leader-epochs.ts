@@ -1,6 +1,7 @@
 import type { ByteReader } from '../../codec/reader.ts';
 import type { ByteWriter } from '../../codec/writer.ts';
 import { assert } from '../../model/assert.ts';
+import { firstIndex } from '../../model/first-index.ts';
 import {
   type LeaderEpoch,
   leaderEpoch,
@@ -8,7 +9,6 @@ import {
   type Offset,
   offset,
 } from '../../model/ids.ts';
-import { firstBeyond } from './entry-table.ts';
 
 /** Records from `startOffset` up to the next entry were appended under `epoch`. */
 export interface EpochStart {
@@ -56,7 +56,7 @@ export class LeaderEpochs {
   epochAt(offset: Offset): LeaderEpoch {
     // Each batch that is read asks, and a log that is kept for ever has seen many elections.
     const entries = this.#entries;
-    const next = firstBeyond(entries.length, (at) => entries[at]!.startOffset > offset);
+    const next = firstIndex(entries.length, (at) => entries[at]!.startOffset > offset);
     return entries[next - 1]?.epoch ?? NO_LEADER_EPOCH;
   }
 

@@ -1,5 +1,6 @@
+import { firstIndex } from '../../model/first-index.ts';
 import type { Offset } from '../../model/ids.ts';
-import { EntryTable, firstBeyond } from './entry-table.ts';
+import { EntryTable } from './entry-table.ts';
 
 /**
  * Offset index of a segment, as Kafka writes it (`.index`). An entry is 8 bytes:
@@ -40,12 +41,12 @@ export class OffsetIndex {
   floor(target: Offset): number {
     const relative = target - this.baseOffset;
     const { view } = this.table;
-    return firstBeyond(this.count, (index) => view.getInt32(index * 8) > relative) - 1;
+    return firstIndex(this.count, (index) => view.getInt32(index * 8) > relative) - 1;
   }
 
   /** Removes the entries of batches that begin at or after `position`. */
   truncateTo(position: number): void {
-    this.table.truncate(firstBeyond(this.count, (index) => this.positionAt(index) >= position));
+    this.table.truncate(firstIndex(this.count, (index) => this.positionAt(index) >= position));
   }
 
   /** Returns why the entries do not fit a segment of this size and end; `null` if they do. */

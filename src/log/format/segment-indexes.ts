@@ -1,5 +1,5 @@
+import { firstIndex } from '../../model/first-index.ts';
 import type { Offset } from '../../model/ids.ts';
-import { firstBeyond } from './entry-table.ts';
 import { OffsetIndex } from './offset-index.ts';
 import { TimeIndex } from './time-index.ts';
 
@@ -110,10 +110,7 @@ export class SegmentIndexes {
    * timestamp; no batch before that entry has a larger one.
    */
   peakBefore(endOffset: Offset): number {
-    const beyond = firstBeyond(
-      this.times.count,
-      (index) => this.times.offsetAt(index) >= endOffset,
-    );
+    const beyond = firstIndex(this.times.count, (index) => this.times.offsetAt(index) >= endOffset);
     return beyond < this.times.count ? this.times.timestampAt(beyond) : this.#maxTimestampMs;
   }
 

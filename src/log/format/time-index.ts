@@ -1,6 +1,7 @@
 import { assert } from '../../model/assert.ts';
+import { firstIndex } from '../../model/first-index.ts';
 import type { Offset } from '../../model/ids.ts';
-import { EntryTable, firstBeyond } from './entry-table.ts';
+import { EntryTable } from './entry-table.ts';
 
 /**
  * Time index of a segment, as Kafka writes it (`.timeindex`). An entry is 12 bytes:
@@ -50,12 +51,12 @@ export class TimeIndex {
 
   /** The index of the last entry with a timestamp below `timestampMs`; -1 if there is none. */
   lower(timestampMs: number): number {
-    return firstBeyond(this.count, (index) => this.timestampAt(index) >= timestampMs) - 1;
+    return firstIndex(this.count, (index) => this.timestampAt(index) >= timestampMs) - 1;
   }
 
   /** Removes the entries of batches that end at or after `endOffset`. */
   truncateTo(endOffset: Offset): void {
-    this.table.truncate(firstBeyond(this.count, (index) => this.offsetAt(index) >= endOffset));
+    this.table.truncate(firstIndex(this.count, (index) => this.offsetAt(index) >= endOffset));
   }
 
   /** Returns why the entries do not fit a segment with this end; `null` if they do. */

@@ -1,7 +1,7 @@
 import { assert } from '../../model/assert.ts';
+import { firstIndex } from '../../model/first-index.ts';
 import type { Offset } from '../../model/ids.ts';
 import { sliceBatches } from '../format/batch-slice.ts';
-import { firstBeyond } from '../format/entry-table.ts';
 
 /**
  * The most appends that a log keeps once they are written. The objects around a small batch take
@@ -166,7 +166,7 @@ export class LogTail {
     this.#lowestUsed = Math.min(this.#lowestUsed, from);
     if (!this.holds(from)) return null;
     const count = this.#chunks.length - this.#head;
-    let at = this.#head + firstBeyond(count, (i) => this.#chunks[this.#head + i]!.endOffset > from);
+    let at = this.#head + firstIndex(count, (i) => this.#chunks[this.#head + i]!.endOffset > from);
     const batches: Uint8Array[] = [];
     let bytes = 0;
     let nextOffset = from;

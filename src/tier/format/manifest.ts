@@ -8,6 +8,7 @@ import {
   readText,
   writeText,
 } from '../../metadata/record-fields.ts';
+import { firstIndex } from '../../model/first-index.ts';
 import { type NamedPart, namedPart } from './named-part.ts';
 
 /** Batches that follow each other without a gap. */
@@ -64,13 +65,7 @@ export const maxTimestampOf = (extents: readonly Extent[]): number =>
 
 /** The index of the first extent that ends after an offset; their number if none does. */
 export function indexAt(extents: readonly Extent[], at: number): number {
-  let low = 0;
-  for (let high = extents.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if (extents[middle]!.endOffset <= at) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return firstIndex(extents.length, (index) => extents[index]!.endOffset > at);
 }
 
 /** base offset i64 | end offset i64 | bytes i64 | largest timestamp i64 */

@@ -1,3 +1,4 @@
+import { firstIndex } from '../../../model/first-index.ts';
 import type { Offset } from '../../../model/ids.ts';
 
 /** The 128-bit hash of a key, or of an append's id. The index stores no keys. */
@@ -88,13 +89,6 @@ export class Entries {
 
   /** How many of the first `count` entries, which are sorted, come before a hash and a pointer. */
   countBefore(count: number, hash: Hash, pointer: Pointer): number {
-    let low = 0;
-    let high = count;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.compare(middle, hash) || this.pointer(middle) - pointer) < 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstIndex(count, (at) => (this.compare(at, hash) || this.pointer(at) - pointer) >= 0);
   }
 }

@@ -1,5 +1,6 @@
 import { nextTurn } from '../../../env/abortable.ts';
 import type { Timers } from '../../../env/ports.ts';
+import { firstIndex } from '../../../model/first-index.ts';
 import { splitBatches } from '../../../records/validate-batch.ts';
 import { scanLog } from '../../read/scan.ts';
 import type { LiveLog } from '../derived-state.ts';
@@ -27,12 +28,5 @@ export async function findRemovedBatches(
   return (at) => at < to && countUpTo(bounds, at) % 2 === 0;
 }
 
-function countUpTo(ascending: readonly number[], limit: number): number {
-  let low = 0;
-  for (let high = ascending.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if (ascending[middle]! <= limit) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
+const countUpTo = (ascending: readonly number[], limit: number): number =>
+  firstIndex(ascending.length, (at) => ascending[at]! > limit);

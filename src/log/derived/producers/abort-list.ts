@@ -1,3 +1,4 @@
+import { firstIndex } from '../../../model/first-index.ts';
 import type { Offset, ProducerId } from '../../../model/ids.ts';
 
 /** The heap of an abort, and also of the list of a producer's aborts. */
@@ -67,12 +68,5 @@ export class AbortList {
 }
 
 /** The index of the first marker at `from` or later. */
-function indexOf(aborts: readonly Abort[], from: number): number {
-  let [low, high] = [0, aborts.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (aborts[middle]!.markerOffset < from) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
+const indexOf = (aborts: readonly Abort[], from: number): number =>
+  firstIndex(aborts.length, (at) => aborts[at]!.markerOffset >= from);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { crc32c } from '../../../../src/codec/crc32c.ts';
-import { EntryTable, firstBeyond } from '../../../../src/log/format/entry-table.ts';
+import { EntryTable } from '../../../../src/log/format/entry-table.ts';
 
 /** `push` may move the table, so its position is used with the view of afterwards. */
 function add(table: EntryTable, value: number): void {
@@ -33,15 +33,5 @@ describe('an entry table', () => {
 
   it('refuses content that ends inside an entry', () => {
     expect(() => new EntryTable(4, new Uint8Array(7))).toThrow('whole entries');
-  });
-});
-
-describe('firstBeyond', () => {
-  it('finds the first index for which it holds', () => {
-    for (let count = 0; count < 9; count++) {
-      for (let first = 0; first <= count; first++) {
-        expect(firstBeyond(count, (i) => i >= first)).toBe(first);
-      }
-    }
   });
 });

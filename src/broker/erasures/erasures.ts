@@ -75,11 +75,6 @@ export class Erasures {
 
   /** The offsets of the erased ones among events of a store that this broker leads. */
   async ofEvents(partition: Partition, events: readonly KeyedRecord[]): Promise<number[]> {
-    // Its high watermark may still be below a marker that the last leader has acknowledged.
-    if (!partition.knowsSafeRecords) {
-      const detail = `the new leader of ${partitionName(partition.topicPartition)} does not know yet which keys are erased`;
-      throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, detail);
-    }
     const markers = await this.markersIn(
       partition,
       events.map(({ key }) => key),
@@ -133,6 +128,11 @@ export class Erasures {
 
   /** For each key, the offset of its newest committed marker, or -1. */
   async markersIn(partition: Partition, keys: readonly Uint8Array[]): Promise<number[]> {
+    // Its high watermark may still be below a marker that the last leader has acknowledged.
+    if (!partition.knowsSafeRecords) {
+      const detail = `the new leader of ${partitionName(partition.topicPartition)} does not know yet which keys are erased`;
+      throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, detail);
+    }
     const range = { from: 0, to: pointerTo(partition.highWatermark), isBackwards: true, limit: 1 };
     const offsets: number[] = [];
     for (const key of keys) {

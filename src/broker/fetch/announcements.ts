@@ -8,11 +8,11 @@ export class Announcements<Reader extends object> {
   #thresholdBytes: number;
   /** What may still be sent without an announcement. */
   #freeBytes: number;
-  #requestedBytes = 0;
-  #turnBytes = Number.POSITIVE_INFINITY;
+  #maxReadBytes = Number.POSITIVE_INFINITY;
   #isPulling = false;
   #announced: Reader | undefined;
-  readonly #requested = new WeakSet<Reader>();
+  /** The readers whose next read was requested, each with the bytes of that request. */
+  readonly #requested = new WeakMap<Reader, number>();
   readonly #withheldBytes = new WeakMap<Reader, number>();
 
   constructor(thresholdBytes: number = Number.POSITIVE_INFINITY) {
@@ -26,8 +26,8 @@ export class Announcements<Reader extends object> {
   }
 
   /** The most bytes of one read: in pull mode, what the client has last asked for. */
-  get turnBytes(): number {
-    return this.#turnBytes;
+  get maxReadBytes(): number {
+    return this.#maxReadBytes;
   }
 
   /**
@@ -42,8 +42,10 @@ export class Announcements<Reader extends object> {
 
   /** Counts a read as sent, or returns false if it must be withheld. */
   trySend(reader: Reader, bytes: number): boolean {
-    if (this.#requested.delete(reader)) {
-      this.#freeBytes = Math.max(this.#freeBytes, this.#requestedBytes - bytes);
+    const requestedBytes = this.#requested.get(reader);
+    if (requestedBytes !== undefined) {
+      this.#requested.delete(reader);
+      this.#freeBytes = Math.max(this.#freeBytes, requestedBytes - bytes);
       return true;
     }
     if (bytes > this.#freeBytes) return false;
@@ -70,12 +72,11 @@ export class Announcements<Reader extends object> {
 
   /** The client requests the announced read, and others up to `bytes` in all. Returns its reader. */
   request(bytes = 0): Reader | undefined {
-    this.#requestedBytes = bytes;
-    if (this.#isPulling && bytes > 0) this.#turnBytes = bytes;
+    if (this.#isPulling && bytes > 0) this.#maxReadBytes = bytes;
     const reader = this.#announced;
     this.#announced = undefined;
     this.#freeBytes = this.#isPulling ? this.#thresholdBytes : Number.POSITIVE_INFINITY;
-    if (reader !== undefined) this.#requested.add(reader);
+    if (reader !== undefined) this.#requested.set(reader, bytes);
     return reader;
   }
 

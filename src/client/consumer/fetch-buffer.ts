@@ -1,3 +1,4 @@
+import { reserveShareOf } from '../../model/reserve-share.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import {
   corruption,
@@ -9,8 +10,8 @@ import {
 } from './lane.ts';
 import type { PartitionReader } from './partition-reader.ts';
 
-/** Such a batch is probably from a quiet partition, which must not wait for the backlogs. */
-const SMALL_BATCH_RECORDS = 64;
+/** The reserve of `reserveShareOf`, as a share of the limit for decompressed batches. */
+const DECOMPRESSED_RESERVE = 1 / 2;
 
 export interface FetchBufferSettings {
   readonly checkCrcs: boolean;
@@ -223,14 +224,13 @@ export class FetchBuffer {
     return lane;
   }
 
-  /** Only blocked readers exceed the limit. Half as much again is reserved for quiet partitions. */
+  /** Whether the lane must wait to decompress its next batch. Only blocked readers exceed the limit. */
   #mustDefer(lane: Lane): boolean {
     if (this.#freeToDecompress >= 0) return false;
     const batch = lane.peek();
     // A batch of one record is never put back.
     if (batch === undefined || batch.compression === 0 || batch.recordCount <= 1) return false;
-    // A backlog begins like a burst, so bursts must leave some of the reserve to small batches.
-    const reserve = batch.recordCount <= SMALL_BATCH_RECORDS ? 1 / 2 : lane.wasCaughtUp ? 1 / 4 : 0;
+    const reserve = DECOMPRESSED_RESERVE * reserveShareOf(batch.recordCount, lane.wasCaughtUp);
     if (this.#freeToDecompress + reserve * this.#settings.decompressedBytes > 0) return false;
     this.#deferred.add(lane);
     this.#current = undefined;

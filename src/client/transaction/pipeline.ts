@@ -137,16 +137,10 @@ export class RunningPipeline {
   async #handle(record: AnyRecord, context: HandlerContext): Promise<void> {
     const held = this.#driver.state.held.get(record.topic, record.partition)!;
     const out = new Output(context, this.#transactor.outbox, this.#env);
-    try {
-      await this.#handler(record, out);
-      out.isOver = true;
-      const records = out.records.some(isPromise) ? await this.#serialized(out) : out.records;
-      // After a timeout `onError` may skip the record, and then nothing of it must be written.
-      if (CallContext.isAborted(context)) return;
-      this.#keep(held, record, records as EncodedRecord[]);
-    } finally {
-      out.isOver = true;
-    }
+    await out.collect(() => this.#handler(record, out));
+    const records = out.records.some(isPromise) ? await this.#serialized(out) : out.records;
+    // After a timeout `onError` may skip the record, and then nothing of it must be written.
+    if (!CallContext.isAborted(context)) this.#keep(held, record, records as EncodedRecord[]);
   }
 
   /** Calls `onError`. What it sends for a skipped record becomes the result of that record. */
@@ -157,12 +151,7 @@ export class RunningPipeline {
     // Undefined if the handler has closed the pipeline.
     const held = this.#driver.state.held.get(record.topic, record.partition);
     const out = new Output(new AbortController(), this.#transactor.outbox, this.#env);
-    let choice: string | undefined;
-    try {
-      choice = await onError(out.send);
-    } finally {
-      out.isOver = true;
-    }
+    const choice = await out.collect(() => onError(out.send));
     if (choice === 'skip' && held !== undefined)
       this.#keep(held, record, await this.#serialized(out));
     return choice;
@@ -209,10 +198,10 @@ function forEveryStart(error: unknown, id: string): unknown {
 
 class Output implements PipelineOutput<unknown, unknown> {
   readonly records: (EncodedRecord | Promise<EncodedRecord>)[] = [];
-  isOver = false;
   readonly #context: HandlerContext;
   readonly #outbox: Outbox;
   readonly #env: ClientEnv;
+  #isOver = false;
 
   constructor(context: HandlerContext, outbox: Outbox, env: ClientEnv) {
     this.#context = context;
@@ -224,9 +213,18 @@ class Output implements PipelineOutput<unknown, unknown> {
     return this.#context.signal;
   }
 
+  /** Takes records until `work` has ended. */
+  async collect<T>(work: () => T): Promise<Awaited<T>> {
+    try {
+      return await work();
+    } finally {
+      this.#isOver = true;
+    }
+  }
+
   /** Bound, so that a handler may take `{ send }`. */
   readonly send = (record: AnyOutgoing): void => {
-    if (this.isOver) {
+    if (this.#isOver) {
       const text = 'the handler of this record has ended; it must await all work that uses `out`';
       throw new VarveError('INVALID_TXN_STATE', text);
     }

@@ -34,11 +34,6 @@ export interface JobQueueDeps {
  * jobs are ready, past those that wait behind a busy key. At its limits, it alone is blocked. Pure.
  */
 export class JobQueue {
-  /**
-   * How many more asynchronous decodes may run. A partition that has some begins another only while
-   * it has fewer than that. So if they fail or hang, it takes at most half of what is left.
-   */
-  freeDecodes: number;
   readonly #settings: RunSettings;
   readonly #deps: JobQueueDeps;
   readonly #scheduler: JobScheduler;
@@ -47,11 +42,16 @@ export class JobQueue {
   readonly #crowdedOut = new Set<PartitionJobs>();
   readonly #waiting: Usage = { count: 0, bytes: 0 };
   #viewedBytes = 0;
+  /**
+   * How many more asynchronous decodes may run. A partition that has some begins another only while
+   * it has fewer than that. So if they fail or hang, it takes at most half of what is left.
+   */
+  #freeDecodes: number;
 
   constructor(settings: RunSettings, deps: JobQueueDeps) {
     this.#settings = settings;
     this.#deps = deps;
-    this.freeDecodes = 2 * settings.concurrency;
+    this.#freeDecodes = 2 * settings.concurrency;
     this.#scheduler = new JobScheduler(settings.concurrency);
   }
 
@@ -87,6 +87,16 @@ export class JobQueue {
     job.isView = jobs.viewed === buffer;
     if (job.isView) jobs.viewCount++;
     return job;
+  }
+
+  /** The job waits for its deserializers, or behind a job that does. Call `endDecode` afterwards. */
+  beginDecode(job: Job): void {
+    job.partition.decoding.push(job);
+    this.#freeDecodes--;
+  }
+
+  endDecode(): void {
+    this.#freeDecodes++;
   }
 
   /** The job is decoded. Without a key it waits for no other. */
@@ -190,7 +200,7 @@ export class JobQueue {
     );
     // A blocked partition goes on only when that is worth a turn.
     if (room <= (jobs.held.isBlocked ? TURN_RECORDS / 2 : 0)) return false;
-    if (jobs.decoding.size >= Math.max(1, this.freeDecodes)) return false;
+    if (jobs.decoding.size >= Math.max(1, this.#freeDecodes)) return false;
     const own = this.#shareOf(jobs.waiting);
     if (own < TIMES_FREE * (1 - this.#usedShare)) return true;
     if (own * this.#deps.partitionCount() < GUARANTEED_SHARE) return true;

@@ -74,11 +74,10 @@ export class JobReader {
   }
 
   async #admitLater(job: Job, decoded: Job['record'] | Promise<Job['record']>): Promise<void> {
-    job.partition.decoding.push(job);
-    this.#deps.queue.freeDecodes--;
+    this.#deps.queue.beginDecode(job);
     // It rejects only if the member's signal aborts, which ends `run`.
     job.record = await Promise.resolve(decoded).catch(() => undefined);
-    this.#deps.queue.freeDecodes++;
+    this.#deps.queue.endDecode();
     if (job.isWanted) this.#admitDecoded(job.partition);
     this.#deps.buffer.wake();
   }

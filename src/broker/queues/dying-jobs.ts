@@ -8,10 +8,10 @@ import type { PartitionJobs } from '../../queue/partition-jobs.ts';
 import { BatchBuilder } from '../../records/batch-builder.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { ErasureGate } from './erasure-gate.ts';
-import type { ReaderEvents } from './job-reader.ts';
 import type { JobRecords, Offer } from './job-records.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
+import type { ReaderEvents } from './reader-parts.ts';
 
 const DEAD_LETTERS_AT_A_TIME = 1_000;
 

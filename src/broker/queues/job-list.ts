@@ -100,7 +100,7 @@ async function readUnread(partition: QueuePartition, from: number, limit: number
     if (scannedBytes >= MAX_SCANNED_BYTES) return { offers, nextOffset: at };
     const walk = await records.walkCommitted(at);
     for (const cursor of walk.records(at)) {
-      if (!partition.reader.isJob(cursor)) continue;
+      if (!partition.reader.selector.isJob(cursor)) continue;
       if (offers.length === limit || bytes >= PAGE_BYTES)
         return { offers, nextOffset: cursor.offset };
       offers.push(records.offerOf(newJob(cursor.offset, undefined), cursor));

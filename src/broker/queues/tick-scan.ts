@@ -3,10 +3,10 @@ import { ApiError } from '../../model/errors.ts';
 import type { QueueFilter } from '../../model/queue-filter.ts';
 import { type HeaderRecord, NewestTicks, type Tick, tickOf } from '../../queue/newest-ticks.ts';
 import type { PartitionJobs } from '../../queue/partition-jobs.ts';
-import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 import type { JobRecords } from './job-records.ts';
+import type { JobSelector } from './job-selector.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 
 /** A scan counts as complete for so long, as it would never catch up with a busy log. */
@@ -19,7 +19,7 @@ export type TickVerdict = 'run' | 'missed' | 'scanning';
 interface Source {
   readonly jobs: PartitionJobs;
   readonly records: JobRecords;
-  isJob(cursor: RecordCursor): boolean;
+  readonly selector: JobSelector;
 }
 
 /** Reads ahead of a tick with `missed: 'latest'`, to find out whether a newer one waits. */
@@ -86,7 +86,7 @@ export class TickScan {
     for (const cursor of walk.records(seen.to)) {
       if (count++ % RECORDS_PER_TURN === 0) await nextTurn(this.#deps.timers);
       const tick = this.#tickOf(cursor, cursor.headerCount);
-      if (tick === undefined || !this.#source.isJob(cursor)) continue;
+      if (tick === undefined || !this.#source.selector.isJob(cursor)) continue;
       seen.ticks.add(tick);
       this.#owner.wake();
     }

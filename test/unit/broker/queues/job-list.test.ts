@@ -6,7 +6,7 @@ test('a dropped job is not listed if the queue passes it while the page is read'
   const partition = {
     jobs: { nextOffset: 0, drops, jobsFrom: () => [].values(), blocked: () => [] },
     source: { readableEnd: () => 3 },
-    reader: { isJob: () => true },
+    reader: { selector: { isJob: () => true } },
     gate: { checkOffers: async () => ({ erased: new Set() }) },
     demandBlocked() {},
     records: {

@@ -4,12 +4,8 @@ import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { sizeText } from '../model/quantities.ts';
 import { StateAccount } from '../model/state-account.ts';
 import type { StateBudget } from '../model/state-budget.ts';
+import { STATE_STEPS } from '../model/state-steps.ts';
 
-/** Shards load up to this share of the budget. So what has filled a node fits into it again. */
-const LOAD_SHARE = 1.2;
-/** A kind below both of these is not why the node is full, and loads in any case. */
-const SMALL_SHARE = 0.04;
-const SMALL_BYTES = 1024 ** 2;
 const POLL_MS = 1_000;
 /** A shard may also have shrunk, by compaction or a deletion. Only another attempt tells. */
 const POLLS_PER_ATTEMPT = 30;
@@ -91,13 +87,10 @@ export class ShardMemory extends StateAccount {
 
   #hasRoomFor({ heapBytes, offHeapBytes }: ShardWeight): boolean {
     const { heap, offHeap } = this.#budget;
+    const step = STATE_STEPS.leaveShardsUnloaded;
     // Other holders do not count here: jobs cannot finish without the shard that stores them.
-    const mostOffHeap = Math.max(SMALL_BYTES, heap.limitBytes + offHeap.limitBytes);
-    if (offHeap.heldBytes(this.kind) + offHeapBytes > mostOffHeap) return false;
-    const smallBytes = Math.max(SMALL_BYTES, SMALL_SHARE * heap.limitBytes);
-    return (
-      heap.heldBytes(this.kind) + heapBytes <= smallBytes ||
-      heap.heldBytes() + heapBytes <= LOAD_SHARE * heap.limitBytes
-    );
+    const mostOffHeap = Math.max(step.minBytes, heap.limitBytes + offHeap.limitBytes);
+    const fitsOffHeap = offHeap.heldBytes(this.kind) + offHeapBytes <= mostOffHeap;
+    return fitsOffHeap && !heap.hasReached(step, this.kind, heapBytes);
   }
 }

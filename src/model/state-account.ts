@@ -1,10 +1,5 @@
 import type { StateBudget, StateHolder, StatePool } from './state-budget.ts';
-
-/** A kind below this share of the budget is not why it is full, and is not refused. */
-const RESERVED_SHARE = 0.02;
-const MIN_RESERVED_BYTES = 256 * 1024;
-/** On a full node, a user of a kind may hold a quarter of what is left below this share. */
-const OVERDRAFT_SHARE = 1.1;
+import { OVERDRAFT_SHARE, STATE_STEPS } from './state-steps.ts';
 
 /** State in the node's budget that cannot be evicted. Its owner refuses new things when it is full. */
 export class StateAccount implements StateHolder {
@@ -24,12 +19,10 @@ export class StateAccount implements StateHolder {
   }
 
   get isFull(): boolean {
-    const pool = this.#pool;
-    const reservedBytes = Math.max(MIN_RESERVED_BYTES, RESERVED_SHARE * pool.limitBytes);
-    return pool.heldBytes(this.kind) >= reservedBytes && !pool.admits(1);
+    return this.#pool.hasReached(STATE_STEPS.refuseEntries, this.kind, 1);
   }
 
-  /** Whether a user that holds so much of this kind may grow although the node is full. */
+  /** On a full node, a user of this kind may still hold a quarter of what is left of the overdraft. */
   isSmallUser(heldBytes: number): boolean {
     return heldBytes < (OVERDRAFT_SHARE * this.#pool.limitBytes - this.#pool.heldBytes()) / 4;
   }

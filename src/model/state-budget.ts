@@ -1,4 +1,5 @@
 import { MemoryPool } from './memory-pool.ts';
+import type { StateStep } from './state-steps.ts';
 
 /** Eviction frees this share of the limit beyond the excess, so that it runs seldom. */
 const EVICTION_MARGIN = 0.05;
@@ -59,6 +60,12 @@ export class StatePool {
     const fits = this.heldBytes() + bytes <= this.limitBytes;
     if (!fits) this.#evictSoon();
     return fits;
+  }
+
+  /** Whether the step applies to a kind that grows by `bytes`. If so, holders are asked to give way. */
+  hasReached({ full, own, minBytes }: StateStep, kind: string, bytes = 0): boolean {
+    const isCause = this.heldBytes(kind) + bytes > Math.max(minBytes, own * this.limitBytes);
+    return isCause && !this.admits(bytes + (1 - full) * this.limitBytes);
   }
 
   /** Caches count as used. Below zero while the pool is over its limit. */

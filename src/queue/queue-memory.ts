@@ -1,4 +1,5 @@
 import type { StateBudget, StateHolder, StatePool } from '../model/state-budget.ts';
+import { OVERDRAFT_SHARE } from '../model/state-steps.ts';
 import { WEIGHTS } from './weights.ts';
 
 /**
@@ -10,25 +11,29 @@ interface Threshold {
   readonly times: number;
 }
 
-/** Alone, a queue gets 25% of the budget for what it can do without. */
-const EXTRAS: Threshold = { share: 0.5, times: 1 };
-/** 82% for new jobs. */
-const NEW_JOBS: Threshold = { share: 0.9, times: 10 };
-/** 90% for stored jobs, so that it can load again all that it has begun. */
-const STORED_JOBS: Threshold = { share: 0.95, times: 20 };
-/** Jobs that have begun may grow by this share of the budget beyond the room for new ones. */
-const SLACK_SHARE = 0.03;
-/** All queues have equal parts of this share, however full the node is. */
-const RESERVE_SHARE = 0.05;
-/** A small queue may exceed the budget up to this share, so that a healthy one goes on. */
-const OVERDRAFT_SHARE = 1.1;
-const SMALL_SHARE = 1 / 64;
-const READ_AHEAD_SHARE = 0.2;
-/** For the fixed cost of queues. New ones are refused well before old ones find no place. */
-const FIXED_SHARE = { created: 0.55, led: 0.7 };
-/** Idle partitions stay open within both of these. */
-const OPEN_SHARE = 1 / 32;
-const MAX_OPEN_BYTES = 8 * 1024 ** 2;
+/** What a queue may do, by its jobs. Alone it gets 25%, 82% and 90% of the budget. */
+const THRESHOLDS = {
+  extraKeys: { share: 0.5, times: 1 },
+  newJobs: { share: 0.9, times: 10 },
+  /** Above `newJobs`, so that it can load again all that it has begun. */
+  storedJobs: { share: 0.95, times: 20 },
+} as const;
+
+/** Shares of the budget. */
+const SHARES = {
+  /** Jobs that have begun may grow by this much beyond the room for new ones. */
+  slack: 0.03,
+  /** All queues have equal parts of this, however full the node is. */
+  reserve: 0.05,
+  /** A queue with no more beyond its reserve may use the overdraft, so that a healthy one goes on. */
+  smallQueue: 1 / 64,
+  readAhead: 0.2,
+  idleOpenPartitions: 1 / 32,
+  /** For the fixed cost of queues. New ones are refused well before old ones find no place. */
+  createdQueues: 0.55,
+  ledQueues: 0.7,
+} as const;
+const MAX_IDLE_OPEN_BYTES = 8 * 1024 ** 2;
 /** Every node can spare this much, whatever its settings say. */
 const MIN_BYTES = 1024 ** 2;
 
@@ -44,7 +49,7 @@ export const StateKind = {
 /** Whether a broker can carry so many queues, and lead and store so many of their partitions. */
 export const queuesFit = ({ heap }: StateBudget, queues: number, partitions: number): boolean =>
   queues * WEIGHTS.queue + partitions * (WEIGHTS.partition + WEIGHTS.storedPartition) <=
-  Math.max(MIN_BYTES, FIXED_SHARE.created * heap.limitBytes);
+  bytesOf(SHARES.createdQueues, heap);
 
 /** What one queue may take of its node's budget for state. */
 export class QueueMemory {
@@ -67,21 +72,21 @@ export class QueueMemory {
   /** How much its jobs may grow by. Not above 0 if the queue has to wait. */
   roomIn(pool: StatePool): number {
     const own = pool.heldBytes(StateKind.jobs, this.#name);
-    const shared = this.unloadedCount > 0 ? 0 : roomBelow(NEW_JOBS, pool, own);
+    const shared = this.unloadedCount > 0 ? 0 : roomBelow(THRESHOLDS.newJobs, pool, own);
     return Math.max(shared, this.#reserveIn(pool) - own);
   }
 
   /** Whether even the jobs that have begun must not grow. */
   get isCramped(): boolean {
     const { heap } = this.budget;
-    return this.roomIn(heap) < -SLACK_SHARE * Math.max(MIN_BYTES, heap.limitBytes);
+    return this.roomIn(heap) < -SHARES.slack * bytesOf(1, heap);
   }
 
   /** Whether it can afford more ready keys than its workers need. */
   get hasPlenty(): boolean {
     const { heap } = this.budget;
     const own = heap.heldBytes(StateKind.jobs, this.#name);
-    return roomBelow(EXTRAS, heap, own) > 0 || own < this.#reserveIn(heap);
+    return roomBelow(THRESHOLDS.extraKeys, heap, own) > 0 || own < this.#reserveIn(heap);
   }
 
   /** Whether it may open a partition whose jobs take so much. */
@@ -90,27 +95,23 @@ export class QueueMemory {
     const bytes = WEIGHTS.openPartition + jobBytes;
     const heldBy = (...name: string[]): number =>
       heap.heldBytes(StateKind.open, ...name) + heap.heldBytes(StateKind.jobs, ...name);
-    const own = heldBy(this.#name);
-    if (bytes <= roomBelow(STORED_JOBS, heap, own)) return true;
-    if (heldBy() + bytes <= Math.max(MIN_BYTES, RESERVE_SHARE * heap.limitBytes)) return true;
-    // Its open partitions do not count, or those that keep a job would shut out the others.
-    const allJobBytes = heap.heldBytes(StateKind.jobs, this.#name) + jobBytes;
-    const isSmall = allJobBytes <= this.#reserveIn(heap) + SMALL_SHARE * heap.limitBytes;
-    return isSmall && heap.heldBytes() + bytes <= OVERDRAFT_SHARE * heap.limitBytes;
+    return (
+      bytes <= roomBelow(THRESHOLDS.storedJobs, heap, heldBy(this.#name)) ||
+      heldBy() + bytes <= bytesOf(SHARES.reserve, heap) ||
+      (this.#isSmallWith(jobBytes) && heap.heldBytes() + bytes <= OVERDRAFT_SHARE * heap.limitBytes)
+    );
   }
 
   /** Whether the node can keep one more partition, if only at rest. */
   get mayLead(): boolean {
     const { heap } = this.budget;
-    return (
-      heap.heldBytes(StateKind.queues) < Math.max(MIN_BYTES, FIXED_SHARE.led * heap.limitBytes)
-    );
+    return heap.heldBytes(StateKind.queues) < bytesOf(SHARES.ledQueues, heap);
   }
 
   get keepsIdleOpen(): boolean {
     const { heap } = this.budget;
     const bytes = heap.heldBytes(StateKind.open) + WEIGHTS.openPartition;
-    return bytes <= Math.min(MAX_OPEN_BYTES, OPEN_SHARE * heap.limitBytes);
+    return bytes <= Math.min(MAX_IDLE_OPEN_BYTES, SHARES.idleOpenPartitions * heap.limitBytes);
   }
 
   /** If not, all queues of the node read only a little ahead. */
@@ -121,17 +122,27 @@ export class QueueMemory {
   /** Whether the search for stored blocked records may go on. */
   get mayScan(): boolean {
     const { offHeap } = this.budget;
-    return offHeap.heldBytes(StateKind.jobs) < Math.max(MIN_BYTES, offHeap.limitBytes);
+    return offHeap.heldBytes(StateKind.jobs) < bytesOf(1, offHeap);
+  }
+
+  /** Its open partitions do not count, or those that keep a job would shut out the others. */
+  #isSmallWith(jobBytes: number): boolean {
+    const { heap } = this.budget;
+    const bytes = heap.heldBytes(StateKind.jobs, this.#name) + jobBytes;
+    return bytes <= this.#reserveIn(heap) + SHARES.smallQueue * heap.limitBytes;
   }
 
   #reserveIn({ limitBytes }: StatePool): number {
-    return (RESERVE_SHARE * limitBytes) / Math.max(1, this.#queueCount());
+    return (SHARES.reserve * limitBytes) / Math.max(1, this.#queueCount());
   }
 }
+
+const bytesOf = (share: number, pool: StatePool): number =>
+  Math.max(MIN_BYTES, share * pool.limitBytes);
 
 const roomBelow = ({ share, times }: Threshold, pool: StatePool, own: number): number =>
   (times * (share * pool.limitBytes - pool.heldBytes()) - own) / (times + 1);
 
 const readsFreely = (pool: StatePool): boolean =>
-  pool.heldBytes(StateKind.readAhead) < READ_AHEAD_SHARE * pool.limitBytes &&
-  pool.heldBytes() < STORED_JOBS.share * pool.limitBytes;
+  pool.heldBytes(StateKind.readAhead) < SHARES.readAhead * pool.limitBytes &&
+  pool.heldBytes() < THRESHOLDS.storedJobs.share * pool.limitBytes;

@@ -238,7 +238,7 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
             shownAs: `the cluster, or Write on any topic; to grant it, run: ${producerCommand(caller.principal)}`,
           },
         ]);
-      const refusal = refuseNewProducer(context.stateBudget.heap, 'refuseIds');
+      const refusal = refuseNewProducer(context.stateBudget.heap, 'refuseProducerIds');
       if (refusal !== null) throw new ApiError(refusal.error, refusal.detail);
       return await producerIds.next();
     },

@@ -146,7 +146,7 @@ export class LogAppender {
     const { table } = this.#state.producers;
     for (const batch of batches)
       if (batch.hasProducer && table.entry(batch.producerId) === undefined)
-        return refuseNewProducer(this.#shared.budget.heap, 'refuseAppends');
+        return refuseNewProducer(this.#shared.budget.heap, 'refuseProducers');
     return null;
   }
 

@@ -2,25 +2,13 @@ import type { Clock } from '../../../env/ports.ts';
 import { Errors } from '../../../model/errors.ts';
 import type { Refusal } from '../../../model/refusal.ts';
 import type { StateHolder, StatePool } from '../../../model/state-budget.ts';
+import { STATE_STEPS } from '../../../model/state-steps.ts';
 import type { ParkedProducers } from './parked-producers.ts';
 import { type ProducerTable, RETRY_MS } from './producer-table.ts';
 
 const KIND = 'producers';
 const MIB = 1024 ** 2;
 
-/**
- * The steps of a node whose heap fills, as shares of its budget. A step needs both: all state is
- * above `full`, and recent producers are above `own`. So a backlog of jobs locks no producer out.
- */
-const STEPS = {
-  /** First, so that a producer which has an id can still reach its other partitions. */
-  refuseIds: { full: 0.95, own: 0.1 },
-  refuseAppends: { full: 1, own: 0.125 },
-  /** Only a follower or a start gets this far, as neither can refuse. */
-  park: { full: 1.15, own: 0.25 },
-} as const;
-/** No step is worth less than this. */
-const MIN_BYTES = MIB;
 /** A replica with less parks nothing: it is not the cause. */
 const MIN_PARKING_BYTES = 8192;
 /** So many producers are encoded, or searched, in a few milliseconds. */
@@ -29,21 +17,12 @@ const MAX_PARKED_BYTES = MIB;
 const GROUP_SHARE = 1 / 64;
 const AGING_INTERVAL_MS = 1000;
 
-function hasReached(pool: StatePool, step: keyof typeof STEPS): boolean {
-  const { full, own } = STEPS[step];
-  const { limitBytes } = pool;
-  return (
-    pool.heldBytes(KIND) > Math.max(MIN_BYTES, own * limitBytes) &&
-    !pool.admits((1 - full) * limitBytes)
-  );
-}
-
 /** Why the node takes no new producer; `null` if it does. */
 export function refuseNewProducer(
   pool: StatePool,
-  step: 'refuseIds' | 'refuseAppends',
+  step: 'refuseProducerIds' | 'refuseProducers',
 ): Refusal | null {
-  if (!hasReached(pool, step)) return null;
+  if (!pool.hasReached(STATE_STEPS[step], KIND)) return null;
   const [held, limit] = [pool.heldBytes(KIND), pool.limitBytes].map((bytes) =>
     Math.ceil(bytes / MIB),
   );
@@ -103,7 +82,7 @@ export class ProducerMemory {
     const table = this.#table;
     const { pool, idsMax } = this.#deps;
     this.#age(nowMs);
-    const isOver = pool.freeBytes < (1 - STEPS.park.full) * pool.limitBytes;
+    const isOver = pool.freeBytes < (1 - STATE_STEPS.parkProducers.full) * pool.limitBytes;
     if (isOver || table.size > idsMax) table.forgetIdle(GROUP_SHARE * table.idleBytes);
     this.charge();
   }
@@ -125,7 +104,7 @@ export class ProducerMemory {
     const { recentBytes } = table;
     if (recentBytes < MIN_PARKING_BYTES) return 0;
     for (let left = recentBytes / 2; left > 0; left -= MAX_PARKED_BYTES) {
-      if (!hasReached(this.#deps.pool, 'park')) break;
+      if (!this.#deps.pool.hasReached(STATE_STEPS.parkProducers, KIND)) break;
       this.#parked.park(Math.min(left, MAX_PARKED_BYTES));
       this.charge();
     }

@@ -51,7 +51,8 @@ describe('the memory of producers', () => {
   it('refuses new ids, then new producers, and takes them again when others are idle', async () => {
     const world = await worldWith(1.25 * MIB);
     let id = 0;
-    while (refuseNewProducer(world.budget.heap, 'refuseIds') === null) sendAll(world, id, ++id);
+    while (refuseNewProducer(world.budget.heap, 'refuseProducerIds') === null)
+      sendAll(world, id, ++id);
     const withIds = id;
     while (id < 10_000 && send(world, id).ok) id++;
     expect(id - withIds).toBeGreaterThan(300);

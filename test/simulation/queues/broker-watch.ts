@@ -1,15 +1,27 @@
+import { Dispatcher } from '../../../src/broker/queues/dispatcher.ts';
 import type { QueueImage } from '../../../src/metadata/queues.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import { type Delivery, type Moment, QUEUE, type QueueHistory } from './queue-history.ts';
+
+const { awaitMemory } = Dispatcher.prototype;
+/** From the choice of a job until a tap sees it. */
+const SENDING_MS = 2;
 
 /** What the taps know of the brokers. */
 export class BrokerWatch {
   readonly world: ClusterWorld;
   readonly history: QueueHistory;
+  /** When a queue has last found no memory. Each broker has its own image of it. */
+  readonly #lackedMs = new WeakMap<QueueImage, number>();
 
   constructor(world: ClusterWorld, history: QueueHistory) {
     this.world = world;
     this.history = history;
+    const lackedMs = this.#lackedMs;
+    Dispatcher.prototype.awaitMemory = function (this: Dispatcher) {
+      lackedMs.set(this.queue, world.nowMs);
+      awaitMemory.call(this);
+    };
   }
 
   /** Also notes how wrong the time is by which each broker finds retries due. */
@@ -32,6 +44,15 @@ export class BrokerWatch {
   /** The queue, as a broker knows it. */
   queueAt(id: number): QueueImage | undefined {
     return this.world.cluster.node(id).server?.broker?.services.replicas.image.queues.get(QUEUE);
+  }
+
+  /**
+   * Whether a broker lacked memory when it chose the job that it now sends. Its obstacles do not
+   * tell: that choice may already have brought the charges of finished jobs up to date.
+   */
+  lacksMemoryAt(id: number): boolean {
+    const lackedMs = this.#lackedMs.get(this.queueAt(id)!) ?? -Infinity;
+    return this.world.nowMs - lackedMs <= SENDING_MS;
   }
 
   note({ value, attempt, host }: Delivery, what: string): void {

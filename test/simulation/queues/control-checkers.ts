@@ -137,11 +137,10 @@ function* rateHolds({ deliveries, rules: { rate } }: QueueHistory): Iterable<str
 function* higherPriorityGoesFirst(history: QueueHistory): Iterable<string> {
   const { rules, jobs } = history;
   if (rules.priorities === undefined || rules.order === 'key' || rules.perKey) return;
-  // A partition that waits for memory holds up no lower priority.
-  if (history.hasTinyBudget) return;
   const locked = history.deliveries.filter(({ lockId, reclaims }) => lockId > 0 && !reclaims);
   const tenures = Map.groupBy(locked, tenureOf);
-  const lower = locked.filter(({ isRedriven }) => isRedriven);
+  // A partition that waits for memory holds up no lower priority.
+  const lower = locked.filter(({ isRedriven, lacksMemory }) => isRedriven && !lacksMemory);
   for (const [first] of firstLives(history).values()) {
     const { host, sent, value, offset } = first!;
     const { acknowledgedStep = Infinity, place } = jobs.get(value)!;

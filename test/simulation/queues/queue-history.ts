@@ -66,6 +66,8 @@ export interface Delivery extends SeenRecord {
   readonly reclaims?: Delivery;
   /** Its broker knew that the queue was paused. */
   readonly isPaused?: boolean;
+  /** Its broker had just found no memory for the queue. */
+  readonly lacksMemory?: boolean;
   /** It is a suspect, and its stream had no room for another. */
   readonly isCrowded?: boolean;
   outcome?: Omit<Acknowledgement, 'deliveryId'> & { readonly received: Moment };
@@ -136,7 +138,6 @@ export class QueueHistory {
   readonly rules: QueueRules;
   /** The cluster's `metadata.version`. */
   readonly level: number;
-  readonly hasTinyBudget: boolean;
   /** By value. */
   readonly jobs = new Map<string, SentJob>();
   /** In the order in which brokers sent them. */
@@ -163,8 +164,7 @@ export class QueueHistory {
   readonly counts = new Map<string, number>();
   #steps = 0;
 
-  constructor(rules: QueueRules, level: number, hasTinyBudget = false) {
-    this.hasTinyBudget = hasTinyBudget;
+  constructor(rules: QueueRules, level: number) {
     this.rules = rules;
     this.level = level;
   }

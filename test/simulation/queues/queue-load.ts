@@ -10,7 +10,6 @@ import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { ReplicaCheck } from '../cluster/compare-replicas.ts';
-import { hasTinyBudget } from '../cluster/tiny-budgets.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import { BrokerWatch } from './broker-watch.ts';
 import { changeLeader } from './handover.ts';
@@ -103,7 +102,6 @@ export class QueueLoad implements ClusterLoad {
         }),
       },
       level,
-      hasTinyBudget(world),
     );
     this.#has = (part) => world.scene.random.fork(`has ${part}`).chance(SHARES[part]);
     this.#workers = WORKER_HOSTS.map(

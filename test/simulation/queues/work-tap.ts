@@ -120,6 +120,7 @@ class StreamTap {
         timestampMs: record.timestampMs,
         isRedriven: hasRedrivenMark(record.headers),
         isPaused,
+        lacksMemory: this.#watch.lacksMemoryAt(this.#id),
         isCrowded: job.suspect && !this.#hasCapacityForSuspect(),
       };
       add(deliveryId, delivery, 'is sent to');

@@ -43,20 +43,20 @@ export const groups: StateLoad = async (scene) => {
   };
 };
 
-/** Each id has 40 characters, and is used once. */
+/** Each id is used once. It has 1,000 characters, as a million calls would take a quarter of an hour. */
 export const transactionalIds: StateLoad = async (scene) => {
   const admin = scene.client.admin();
   await using first = scene.client.producer({ transactionalId: 'first' });
   await first.transaction((tx) => tx.send({ topic: TOPIC, value: null }));
   const coordinators = coordinatorsOf(scene, TRANSACTIONS_TOPIC);
-  const idOf = (n: number): string => `${n}`.padStart(40, 'x');
+  const idOf = (n: number): string => `${n}`.padStart(1_000, 'x');
   const init = (n: number) =>
     coordinators(idOf(n), transactionMethods.initTransactions, {
       transactionalId: idOf(n),
       timeoutMs: 60_000,
       previous: undefined,
     });
-  const { taken, text } = await offer(scene.scaled(8_500_000), init);
+  const { taken, text } = await offer(scene.scaled(1_900_000), init);
   await first.transaction((tx) => tx.send({ topic: TOPIC, value: null }));
   return async () => {
     const waited = await restore(scene, TRANSACTIONS_TOPIC);

@@ -1,5 +1,5 @@
 import type { Clock } from '../../env/ports.ts';
-import type { ProtocolError } from '../../model/errors.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { MAX_TOPIC_NAME_LENGTH, type TopicPartition } from '../../model/ids.ts';
 import { RecentMap } from '../../model/recent-map.ts';
 import type { BatchView } from '../../records/batch-view.ts';
@@ -14,6 +14,12 @@ const MAX_BATCHES = 20_000;
 export type BatchId = TopicPartition &
   Pick<BatchView, 'producerId' | 'producerEpoch' | 'baseSequence'>;
 
+/** A batch that holds back the later ones of its producer. */
+interface First {
+  readonly sequence: number;
+  untilMs: number;
+}
+
 /**
  * A log takes any first sequence from an unknown producer, as it may have forgotten that one. So a
  * later batch could overtake a refused first one, which could then never be stored.
@@ -23,8 +29,7 @@ export type BatchId = TopicPartition &
  */
 export class FirstBatches {
   readonly #clock: Clock;
-  /** Until when each batch with sequence 0 holds back later ones. */
-  readonly #untilMs = new RecentMap<string, number>(MAX_BATCHES);
+  readonly #firsts = new RecentMap<string, First>(MAX_BATCHES);
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -35,19 +40,33 @@ export class FirstBatches {
     if (batch === undefined || topic.length > MAX_TOPIC_NAME_LENGTH) return undefined;
     const { producerId, producerEpoch, baseSequence } = batch;
     const id = { topic, partition, producerId, producerEpoch, baseSequence };
-    if (baseSequence === 0) this.#untilMs.set(keyOf(id), this.#clock.monotonicMs() + RETRY_MS);
+    if (baseSequence === 0) this.#hold(id);
     return id;
   }
 
   /** A final refusal ends the wait as success does: aiokafka goes on with the next sequence. */
   settled(id: BatchId, error: ProtocolError): void {
-    if (id.baseSequence === 0 && !error.retriable) this.#untilMs.set(keyOf(id), 0);
+    const first = this.#firstBefore(id, id.baseSequence + 1);
+    if (first !== undefined && first.sequence < id.baseSequence) return;
+    // A log that is short of memory also refuses a forgotten producer, to look for it on the disk.
+    if (error === Errors.BROKER_OVERLOADED) this.#hold(id);
+    else if (first !== undefined && !error.retriable) first.untilMs = 0;
   }
 
   wouldOvertake({ log }: Partition, id: BatchId | undefined): boolean {
-    if (id === undefined || id.baseSequence <= 0) return false;
-    if (log.hasProducer(id.producerId)) return false;
-    return this.#clock.monotonicMs() < (this.#untilMs.get(keyOf(id)) ?? 0);
+    if (id === undefined || id.baseSequence <= 0 || log.hasProducer(id.producerId)) return false;
+    return this.#firstBefore(id, id.baseSequence) !== undefined;
+  }
+
+  #hold(id: BatchId): void {
+    const untilMs = this.#clock.monotonicMs() + RETRY_MS;
+    this.#firsts.set(keyOf(id), { sequence: id.baseSequence, untilMs });
+  }
+
+  #firstBefore(id: BatchId, sequence: number): First | undefined {
+    const first = this.#firsts.get(keyOf(id));
+    const holds = first && first.sequence < sequence && this.#clock.monotonicMs() < first.untilMs;
+    return holds ? first : undefined;
   }
 }
 

@@ -1,5 +1,6 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { Errors } from '../../model/errors.ts';
+import { mayBeginEpoch } from '../../model/fingerprints.ts';
 import { type LeaderEpoch, type Offset, offset } from '../../model/ids.ts';
 import { ownBytes } from '../../model/own-bytes.ts';
 import type { Refusal, Refused } from '../../model/refusal.ts';
@@ -140,12 +141,15 @@ export class LogAppender {
     return { ok: true, baseOffset, lastOffset: offset(at - 1), logAppendTimeMs, duplicate: false };
   }
 
-  /** A transaction must be able to end, so a coordinator is never refused. */
+  /**
+   * Refuses only the first batch of a producer. One that was forgotten goes on, or its next batch
+   * might overtake the refused one. A transaction must be able to end, so a coordinator goes on, too.
+   */
   #checkMemory(batches: readonly BatchView[], origin: LedOrigin): Refusal | null {
     if (origin === 'coordinator') return null;
     const { table } = this.#state.producers;
-    for (const batch of batches)
-      if (batch.hasProducer && table.entry(batch.producerId) === undefined)
+    for (const { hasProducer, baseSequence, producerId } of batches)
+      if (hasProducer && mayBeginEpoch(baseSequence) && table.entry(producerId) === undefined)
         return refuseNewProducer(this.#shared.budget.heap, 'refuseProducers');
     return null;
   }

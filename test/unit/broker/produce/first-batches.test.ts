@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { FirstBatches } from '../../../../src/broker/produce/first-batches.ts';
+import { Errors } from '../../../../src/model/errors.ts';
 import { produceRequest } from '../../../support/kafka-caller.ts';
 import { ConnectionWorld } from '../../kafka/connection-world.ts';
 import { keyedBatch } from '../../log/log-world.ts';
@@ -42,6 +44,18 @@ test('a forgotten producer gets no refusal', async () => {
   await send([0]);
   await world.pass(5_000);
   expect(await send([5])).toEqual([1]);
+});
+
+test('no batch of a forgotten producer overtakes one that was refused for memory', () => {
+  const firsts = new FirstBatches({ monotonicMs: () => 0 });
+  const partition = { log: { hasProducer: () => false } };
+  const place = { topic: 't', partition: 0, producerId: 7, producerEpoch: 0 };
+  const batch = (baseSequence) => ({ ...place, baseSequence });
+  const waiting = () => [5, 6, 7].filter((at) => firsts.wouldOvertake(partition, batch(at)));
+  for (const at of [5, 6]) firsts.settled(batch(at), Errors.BROKER_OVERLOADED);
+  expect(waiting()).toEqual([6, 7]);
+  firsts.settled(batch(5), Errors.MESSAGE_TOO_LARGE);
+  expect(waiting()).toEqual([]);
 });
 
 test('other producers and epochs do not wait', async () => {

@@ -59,6 +59,8 @@ describe('the memory of producers', () => {
     expect((id * ENTRY_BYTES) / MIB).toBeCloseTo(1.25, 1);
     await world.settle(RETRY_MS - 1000);
     expect(send(world, id)).toMatchObject(NO_MEMORY);
+    // This one was forgotten, and its next batch would overtake a refused one.
+    expect(send(world, 99_999, 5)).toMatchObject({ ok: true });
     await world.settle();
     expect(send(world, 0)).toMatchObject({ duplicate: true });
     expect(send(world, 0, 1)).toMatchObject({ duplicate: false });

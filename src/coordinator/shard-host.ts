@@ -9,7 +9,12 @@ import type { CoordinatorRuntime } from './coordinator-runtime.ts';
 import type { KeyedBytes, LedPartition } from './partition-log.ts';
 import { type PartitionedShard, PartitionShard } from './partition-shard.ts';
 import { ShardMemory } from './shard-memory.ts';
-import { ShardTopic, type ShardTopicDeps, type ShardTopicSettings } from './shard-topic.ts';
+import {
+  partitionOfKey,
+  ShardTopic,
+  type ShardTopicDeps,
+  type ShardTopicSettings,
+} from './shard-topic.ts';
 
 /** Most requests to one shard that wait for a commit. */
 const MAX_WAITING = 100_000;
@@ -144,6 +149,12 @@ export class ShardHost<State, Rec, Service extends ShardService> {
   whyStopped({ topic, partition }: TopicPartition): string | undefined {
     if (topic !== this.#kind.topic.name) return undefined;
     return this.#hosted.get(partition)?.shard.whyStopped;
+  }
+
+  /** Whether this broker hosts the shard of a key, and that waits for memory. */
+  isWaiting(key: string): boolean {
+    const count = this.#deps.topic()?.partitions.length ?? 1;
+    return this.#hosted.get(partitionOfKey(key, count))?.shard.whyWaiting !== undefined;
   }
 
   /** Lets one shard continue its long-running work per turn of the event loop. */

@@ -28,6 +28,11 @@ const SHARES = {
   /** A queue with no more beyond its reserve may use the overdraft, so that a healthy one goes on. */
   smallQueue: 1 / 64,
   readAhead: 0.2,
+  /**
+   * What a coordinator stores for the leaders of its queues. After a failover that must fit beside
+   * the `newJobs` of another node, within `STATE_STEPS.leaveShardsUnloaded`.
+   */
+  coordinated: 0.3,
   idleOpenPartitions: 1 / 32,
   /** For the fixed cost of queues. New ones are refused well before old ones find no place. */
   createdQueues: 0.55,
@@ -51,11 +56,20 @@ export const queuesFit = ({ heap }: StateBudget, queues: number, partitions: num
   queues * WEIGHTS.queue + partitions * (WEIGHTS.partition + WEIGHTS.storedPartition) <=
   bytesOf(SHARES.createdQueues, heap);
 
-/** What one queue may take of its node's budget for state. */
+/** How much more a coordinator can store. It refuses no save, so its leaders must stop in time. */
+export function freeForStoredJobs({ heap, offHeap }: StateBudget): number {
+  const freeIn = (pool: StatePool, share: number): number =>
+    bytesOf(share, pool) - pool.heldBytes(StateKind.stored);
+  return Math.floor(Math.max(0, Math.min(freeIn(heap, SHARES.coordinated), freeIn(offHeap, 1))));
+}
+
+/** What one queue may take of its node's budget for state, and of its coordinator's. */
 export class QueueMemory {
   readonly budget: StateBudget;
   /** Its partitions that wait for memory. They go before new jobs. */
   unloadedCount = 0;
+  /** Its coordinator's `freeForStoredJobs`, as of the last save. */
+  coordinatorFreeBytes: number = Number.POSITIVE_INFINITY;
   readonly #name: string;
   readonly #queueCount: () => number;
 
@@ -73,7 +87,11 @@ export class QueueMemory {
   roomIn(pool: StatePool): number {
     const own = pool.heldBytes(StateKind.jobs, this.#name);
     const shared = this.unloadedCount > 0 ? 0 : roomBelow(THRESHOLDS.newJobs, pool, own);
-    return Math.max(shared, this.#reserveIn(pool) - own);
+    return Math.max(Math.min(shared, this.#roomAtCoordinator), this.#reserveIn(pool) - own);
+  }
+
+  get waitsForCoordinator(): boolean {
+    return this.#roomAtCoordinator <= 0;
   }
 
   /** Whether even the jobs that have begun must not grow. */
@@ -125,6 +143,11 @@ export class QueueMemory {
     return offHeap.heldBytes(StateKind.jobs) < bytesOf(1, offHeap);
   }
 
+  get #roomAtCoordinator(): number {
+    const own = this.budget.heap.heldBytes(StateKind.jobs, this.#name);
+    return roomOf(THRESHOLDS.newJobs, this.coordinatorFreeBytes, own);
+  }
+
   /** Its open partitions do not count, or those that keep a job would shut out the others. */
   #isSmallWith(jobBytes: number): boolean {
     const { heap } = this.budget;
@@ -140,8 +163,11 @@ export class QueueMemory {
 const bytesOf = (share: number, pool: StatePool): number =>
   Math.max(MIN_BYTES, share * pool.limitBytes);
 
-const roomBelow = ({ share, times }: Threshold, pool: StatePool, own: number): number =>
-  (times * (share * pool.limitBytes - pool.heldBytes()) - own) / (times + 1);
+const roomOf = ({ times }: Threshold, freeBytes: number, own: number): number =>
+  (times * freeBytes - own) / (times + 1);
+
+const roomBelow = (threshold: Threshold, pool: StatePool, own: number): number =>
+  roomOf(threshold, threshold.share * pool.limitBytes - pool.heldBytes(), own);
 
 const readsFreely = (pool: StatePool): boolean =>
   pool.heldBytes(StateKind.readAhead) < SHARES.readAhead * pool.limitBytes &&

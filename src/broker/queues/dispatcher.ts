@@ -169,11 +169,18 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   /** Brings the gauges up to date, and frees memory that the queue does not need. */
   async measure(): Promise<void> {
     this.#shrink();
+    // Only a save tells that the coordinator has room again.
+    if (this.#deps.memory.waitsForCoordinator) this.#partitions.values().next().value?.saveSoon();
     this.isMeasured = true;
     const described = await this.describe();
     if (described.length < this.#leads.size || !described.every(isEmpty)) this.isMeasured = false;
     const { meters, clock } = this.#deps;
     if (!this.#isEnded) meters.show(described, clock.wallMs(), controlsOf(this.queue).isPaused);
+  }
+
+  /** Frees the memory of all jobs. Their partitions load again once the coordinator serves. */
+  unload(): void {
+    for (const { source } of [...this.#partitions.values()]) this.#leads.get(source)?.unload();
   }
 
   opened(partition: QueuePartition): void {

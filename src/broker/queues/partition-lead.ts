@@ -151,6 +151,12 @@ export class PartitionLead implements Subscription, Loader {
     this.offsetsMoved();
   }
 
+  /** Forgets what is not stored, as a change of leader does. */
+  unload(): void {
+    const detail = 'its coordinator waits for memory';
+    this.#failed(new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS, detail));
+  }
+
   end(): void {
     const { isResting } = this;
     this.isEnded = true;

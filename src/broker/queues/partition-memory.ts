@@ -54,9 +54,9 @@ export class PartitionMemory {
       return `it has ${MAX_UNFINISHED} unfinished jobs, and begins no more`;
     if (this.#jobs.blockedCount >= MAX_BLOCKED)
       return `${MAX_BLOCKED} records wait for earlier jobs of their keys, so it reads no further`;
-    return this.mayAddJob() && this.#mayBlock()
-      ? ''
-      : "the queue's unfinished jobs fill its share of the broker's memory, so it begins no more";
+    if (this.mayAddJob() && this.#mayBlock()) return '';
+    const whose = this.#queue.waitsForCoordinator ? 'its coordinator' : 'the broker';
+    return `the queue's unfinished jobs fill its share of ${whose}'s memory, so it begins no more`;
   }
 
   get mayScan(): boolean {

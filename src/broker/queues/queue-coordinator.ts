@@ -11,8 +11,9 @@ import {
 } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicId, TopicPartition } from '../../model/ids.ts';
+import type { StateBudget } from '../../model/state-budget.ts';
 import { Allowances, type QueueFacts } from '../../queue/allowances.ts';
-import { StateKind } from '../../queue/queue-memory.ts';
+import { freeForStoredJobs, StateKind } from '../../queue/queue-memory.ts';
 import {
   findBusyKeys,
   type IsGone,
@@ -34,6 +35,7 @@ import type {
   LoadQueueStateResponse,
   QueueLeader,
   SaveQueueStateRequest,
+  SaveQueueStateResponse,
 } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
 
@@ -54,8 +56,10 @@ export interface QueueCoordinatorDeps extends Omit<ShardHostDeps, 'topic'> {
  */
 export class QueueCoordinator {
   readonly #host: ShardHost<QueueStates, StateRecord, QueueShard>;
+  readonly #budget: StateBudget;
 
   constructor(deps: QueueCoordinatorDeps) {
+    this.#budget = deps.stateBudget;
     const { offsetsPartitions, offsetsReplicationFactor, commitTimeoutMs } = deps.groupConfig;
     const topic = {
       name: QUEUE_STATE_TOPIC,
@@ -92,6 +96,11 @@ export class QueueCoordinator {
     return this.#host.whyStopped(partition);
   }
 
+  /** Whether this broker is to store the jobs of the queue, and waits for the memory to load them. */
+  lacksMemoryFor(queueId: number): boolean {
+    return this.#host.isWaiting(`${queueId}`);
+  }
+
   /** @throws ApiError here and below */
   find(queueId: number): Promise<NodeId> {
     return this.#host.find(`${queueId}`);
@@ -102,13 +111,14 @@ export class QueueCoordinator {
     return await shard.runtime.write((states) => loadState(states, request));
   }
 
-  async save(request: SaveQueueStateRequest): Promise<void> {
+  async save(request: SaveQueueStateRequest): Promise<SaveQueueStateResponse> {
     if (request.progress === undefined) throw new ApiError(Errors.INVALID_REQUEST);
     const shard = await this.#shardOf(request.leader);
     await shard.runtime.write((states) => ({
       records: saveState(states, request),
       response: undefined,
     }));
+    return { freeBytes: freeForStoredJobs(this.#budget) };
   }
 
   async findBusyKeys(request: FindBusyKeysRequest): Promise<FindBusyKeysResponse> {

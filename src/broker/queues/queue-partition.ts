@@ -214,7 +214,7 @@ export class QueuePartition {
     this.#hasLocks ||= this.#stored !== 'no details';
     if (!this.#hasLocks) return;
     this.jobs.lock(job, ++this.#lastLockId);
-    this.#saveSoon();
+    this.saveSoon();
   }
 
   /** Keeps taken jobs with a lock for their worker. `end` gives back those that it leaves. */
@@ -306,6 +306,11 @@ export class QueuePartition {
     });
   }
 
+  saveSoon(): void {
+    if (this.#isEnded) return;
+    this.#lockTimer ??= this.#deps.timers.after(LOCK_DELAY_MS, () => this.#changed());
+  }
+
   /** An error may quote an event, and a job may wait for longer than an erasure may take. */
   get #stored(): Stored {
     if (!hasJobDetails(this.#deps.replicas.image)) return 'no details';
@@ -333,7 +338,7 @@ export class QueuePartition {
 
   #unhold(job: Job): void {
     this.#count(job, -1);
-    if (job.lockId > 0) this.#saveSoon();
+    if (job.lockId > 0) this.saveSoon();
     this.jobs.release(job);
   }
 
@@ -346,7 +351,7 @@ export class QueuePartition {
   #watchClock(nowMs: number): void {
     if (nowMs < this.#lastNowMs - CLOCK_STEP_MS) {
       this.jobs.limitWaits(nowMs);
-      if (this.jobs.hasChanges) this.#saveSoon();
+      if (this.jobs.hasChanges) this.saveSoon();
     }
     this.#lastNowMs = nowMs;
   }
@@ -401,11 +406,6 @@ export class QueuePartition {
   #changed(onSaved?: () => void): void {
     this.#unsaved.push(onSaved);
     if (!this.#isSaving) this.#owner.run(this.#save());
-  }
-
-  #saveSoon(): void {
-    if (this.#isEnded) return;
-    this.#lockTimer ??= this.#deps.timers.after(LOCK_DELAY_MS, () => this.#changed());
   }
 
   /** One save is under way at a time, and the next one takes all changes that came meanwhile. */

@@ -99,7 +99,7 @@ export class Queues implements TopicListener {
     });
     this.service = {
       loadQueueState: (request) => this.coordinator.load(request),
-      saveQueueState: (request) => this.coordinator.save(request).then(() => ({})),
+      saveQueueState: (request) => this.coordinator.save(request),
       appendDeadLetters: (request) => this.#appendHere(request).then(() => ({})),
       describeLedQueue: async ({ name }) => ({
         hasWorkers: this.workersOf(name).some((each) => each instanceof WorkerSession),
@@ -274,6 +274,8 @@ export class Queues implements TopicListener {
         if (signal.aborted) return;
         for (const dispatcher of [...this.#dispatchers.values()]) {
           if (dispatcher.isMeasured) continue;
+          // Its jobs cannot finish without their coordinator, so they must not keep that out.
+          if (this.coordinator.lacksMemoryFor(dispatcher.queue.queueId)) dispatcher.unload();
           await dispatcher.measure();
           await nextTurn(timers);
         }

@@ -110,7 +110,9 @@ export class SavedJobs {
       progress: { nextOffset, epochs, chunks },
     };
     try {
-      await (await this.#deps.coordinatorOf(this.#leader.queueId)).saveQueueState(request);
+      const coordinator = await this.#deps.coordinatorOf(this.#leader.queueId);
+      const { freeBytes = Infinity } = await coordinator.saveQueueState(request);
+      this.#deps.memory.coordinatorFreeBytes = freeBytes;
     } catch (error) {
       jobs.restore(changes);
       throw error;

@@ -78,7 +78,7 @@ test.for(Object.keys(KINDS))('%s that do not fit are named, and wait for memory'
   await restartWith(MIB);
   expect(heap().heldBytes(kind)).toBe(0);
   expect(await stopped()).toEqual([
-    expect.stringMatching(`^${topic}-0: .* its ${kind} need about 1.[3-7] MiB`),
+    expect.stringMatching(`^${topic}-0: .* its ${kind} need up to about 1.[3-7] MiB`),
   ]);
   expect((await failure(check(world))).message).toContain('of memory');
   const { seen } = work();
@@ -124,7 +124,7 @@ test('deleting a queue whose state does not fit frees the other queues of its sh
   const { restartWith, stopped, run, admin, pass, work, heap } = world;
   await pass(2_000);
   await restartWith(MIB / 2);
-  expect(await stopped()).toEqual([expect.stringMatching(/^__queue_state-0: .* need about/)]);
+  expect(await stopped()).toEqual([expect.stringMatching(/^__queue_state-0: .* need up to about/)]);
   await run(admin.pauseQueue('w0'));
   for (const n of upTo(30)) await run(admin.deleteQueue(`w${n}`));
   const { seen } = work();

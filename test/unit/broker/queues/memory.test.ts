@@ -54,6 +54,42 @@ test('in an outage the largest queue waits and is named, another goes on, and no
   expect(kinds.join()).not.toMatch(/job|queue|stack/);
 });
 
+const STORED = { kind: 'stored-jobs', name: 'other' };
+
+test('a queue waits while its coordinator has stored all that it can load again', async () => {
+  const { work, send, pass, budget, health } = await smallWorld('4MiB');
+  budget().heap.charge(STORED, 1.2 * 1024 ** 2);
+  const { seen } = work(later, { concurrency: 50 });
+  await send(upTo(3_000));
+  await pass(6_000);
+  expect(seen.length).toBeLessThan(1_100);
+  expect(await health()).toMatch(/queue q is held up.*its coordinator's memory/);
+  budget().heap.release(STORED);
+  await pass(7_000);
+  expect(seen.length).toBe(3_000);
+});
+
+test('jobs make way for the coordinator that they need', async () => {
+  const settings = { 'state.heap.bytes': '4MiB', 'offsets.topic.num.partitions': '1' };
+  const world = await queueWorld({ backoff: HOUR }, { nodes: 2, partitions: 1, settings });
+  const { work, send, pass, cluster, run, admin, counts } = world;
+  let isDown = true;
+  work(() => isDown && fail(), { concurrency: 100 });
+  await pass(2_000);
+  await cluster.move('t', 0, 1);
+  await cluster.move('__queue_state', 0, 2);
+  await send(upTo(3_000));
+  await pass(3_000);
+  expect((await counts()).retrying).toBe(3_000);
+  cluster.servers.node(1).server.broker.services.stateBudget.heap.charge(STORED, 4.3 * 1024 ** 2);
+  await cluster.move('__queue_state', 0, 1);
+  await pass(20_000);
+  isDown = false;
+  await run(admin.retryJobs('q', { all: true }));
+  await pass(5_000);
+  expect(await counts()).toEqual(IDLE);
+});
+
 test('a queue goes on by itself when another holder frees memory', async () => {
   const { work, send, pass, budget } = await smallWorld('512KiB', { lockMs: 300_000 });
   const other = { kind: 'other', name: '' };

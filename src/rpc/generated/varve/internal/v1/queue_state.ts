@@ -46,6 +46,7 @@ export interface SaveQueueStateRequest {
 }
 
 export interface SaveQueueStateResponse {
+  readonly freeBytes?: number | undefined;
 }
 
 export interface AppendDeadLettersRequest {

@@ -27,17 +27,22 @@ export interface OffsetToCommit {
   readonly topicId?: string | undefined;
 }
 
-/** Decides which of the offsets are committed. Each has its own outcome. */
+/**
+ * Decides which of the offsets are committed. Each has its own outcome.
+ *
+ * @param refusalOf has the last word on a valid offset
+ */
 export function commitOffsets(
   groupId: string,
   offsets: readonly OffsetToCommit[],
   image: MetadataImage,
   maxMetadataBytes: number,
   committedMs: number,
+  refusalOf?: (offset: OffsetToCommit) => ProtocolError | undefined,
 ): { readonly records: GroupRecord[]; readonly errors: ProtocolError[] } {
   const records: GroupRecord[] = [];
   const errors = offsets.map(
-    ({ partition, offset, leaderEpoch, metadata, retentionMs, isOfKafka, topicId: read }) => {
+    ({ partition, offset, leaderEpoch, metadata, retentionMs, isOfKafka, topicId: read }, at) => {
       const topic = topicByName(image, partition.topic);
       if (
         topic?.partitions[partition.partition] === undefined ||
@@ -46,6 +51,8 @@ export function commitOffsets(
         return Errors.UNKNOWN_TOPIC_OR_PARTITION;
       }
       if (Buffer.byteLength(metadata) > maxMetadataBytes) return Errors.OFFSET_METADATA_TOO_LARGE;
+      const refusal = refusalOf?.(offsets[at]!);
+      if (refusal !== undefined) return refusal;
       const { topicId } = topic;
       const expiresMs =
         retentionMs === undefined

@@ -29,6 +29,7 @@ import {
 import { topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import type { StateAccount } from '../../model/state-account.ts';
 import type { TransactionMarker } from '../../records/control-batch.ts';
 import type { ProducerEpoch } from '../../transaction/transaction-state.ts';
 import type { ClassicMembers } from './classic-members.ts';
@@ -62,6 +63,16 @@ export type StableOffset =
 /** One entry of the log takes this many deletions. They fit even with the longest names. */
 const DELETIONS_AT_A_TIME = 100;
 
+/** About what an offset takes. */
+const OFFSET_BYTES = 370;
+/** Metadata of so many characters is never refused for memory. */
+const FREE_METADATA = 256;
+const NO_MEMORY: ProtocolError = {
+  ...Errors.POLICY_VIOLATION,
+  message:
+    'the node has no memory for more offsets (state.heap.bytes); delete unused groups, or give it more memory',
+};
+
 /** The committed offsets of the groups of one shard. They are all in the log. */
 export class GroupOffsets {
   readonly copies: CopyOffsets;
@@ -70,14 +81,17 @@ export class GroupOffsets {
   readonly #deps: GroupShardDeps;
   readonly #classic: ClassicMembers;
   readonly #expiry: OffsetExpiry;
+  readonly #memory: StateAccount;
   #isEnded = false;
 
   constructor(
     config: GroupConfig,
     runtime: GroupRuntime,
     classic: ClassicMembers,
+    memory: StateAccount,
     deps: GroupShardDeps,
   ) {
+    this.#memory = memory;
     this.#config = config;
     this.#runtime = runtime;
     this.#deps = deps;
@@ -124,6 +138,7 @@ export class GroupOffsets {
           this.#deps.image(),
           this.#config.maxMetadataBytes,
           nowMs,
+          this.#mayGrow(state, groupId) ? undefined : (each) => this.#refuseGrowth(groupId, each),
         );
         if (producer !== undefined)
           return { records: records.map((each) => ({ ...each, producer })), response: errors };
@@ -172,6 +187,23 @@ export class GroupOffsets {
         if (partition) found.set(partitionName(partition), { partition, isPending: true });
       }
     return [...found.values()];
+  }
+
+  /** On a full node, only a small group may. */
+  #mayGrow(state: GroupState, groupId: string): boolean {
+    const memory = this.#memory;
+    return !memory.isFull || memory.isSmallUser(offsetsOf(state, groupId).size * OFFSET_BYTES);
+  }
+
+  /** Lets an offset replace an older one. After the error for metadata, our client commits without. */
+  #refuseGrowth(
+    groupId: string,
+    { partition, metadata }: OffsetToCommit,
+  ): ProtocolError | undefined {
+    const stored = findOffset(this.#runtime.latest, groupId, this.#deps.image(), partition);
+    if (stored === undefined) return NO_MEMORY;
+    const isLonger = metadata.length > Math.max(stored.metadata.length, FREE_METADATA);
+    return isLonger ? Errors.OFFSET_METADATA_TOO_LARGE : undefined;
   }
 
   /**

@@ -60,7 +60,7 @@ export class GroupShard {
     this.#deps = deps;
     this.#classic = new ClassicMembers(config, runtime, deps);
     this.modern = new ModernMembers(config, runtime, deps);
-    this.offsets = new GroupOffsets(config, runtime, this.#classic, deps);
+    this.offsets = new GroupOffsets(config, runtime, this.#classic, memory, deps);
     this.#memory = memory;
   }
 

@@ -7,6 +7,7 @@ import { assert } from '../model/assert.ts';
 import type { NodeId, TopicId } from '../model/ids.ts';
 import { type Refusal, refuse } from '../model/refusal.ts';
 import type { ControllerConfig } from './controller-config.ts';
+import { MemoryAdmission } from './memory-admission.ts';
 import type { TopicConfigRules } from './topics/topic-configs.ts';
 import { tryRecords } from './trial.ts';
 
@@ -33,9 +34,12 @@ export class ChangePlan {
   /** Where the records will be in the log. */
   readonly position: number;
   readonly #records: MetadataRecord[] = [];
+  readonly #memory: MemoryAdmission | undefined;
   #image: MetadataImage;
 
-  constructor(image: MetadataImage, position: number) {
+  /** @param stateHeapBytes see `ControllerConfig` */
+  constructor(image: MetadataImage, position: number, stateHeapBytes?: number) {
+    this.#memory = stateHeapBytes === undefined ? undefined : new MemoryAdmission(stateHeapBytes);
     this.#image = image;
     this.position = position;
   }
@@ -60,13 +64,15 @@ export class ChangePlan {
 
   /**
    * Adds all records of an item, or none if the request gets too large or nodes could not apply
-   * them.
+   * them, or have no memory for them.
    */
   add(records: readonly MetadataRecord[]): Refusal | null {
     const refusal = this.checkCapacity(records.length);
     if (refusal !== null) return refusal;
     const tried = tryRecords(this.#image, records, this.position);
     if ('error' in tried) return tried;
+    const lack = this.#memory?.check(this.#image, tried.image, tried.records);
+    if (lack) return lack;
     this.#image = tried.image;
     for (const record of tried.records) this.#records.push(record);
     return null;

@@ -12,12 +12,14 @@ export interface ControllerConfig {
   readonly degradedRecoveryMs: number;
   /** Detected, not configured. Topics are folders, so names must then differ in more than case. */
   readonly diskIgnoresCase?: boolean;
+  /** This node's budget for state. Without it, no topic or queue is refused for memory. */
+  readonly stateHeapBytes?: number;
   /** Missing if the controller works on a stopped node. */
   readonly access?: AccessConfig;
 }
 
 export const controllerSettings: SettingGroup<
-  Omit<ControllerConfig, 'diskIgnoresCase' | 'access'>
+  Omit<ControllerConfig, 'diskIgnoresCase' | 'stateHeapBytes' | 'access'>
 > = {
   defaultPartitions: setting.int({
     key: 'num.partitions',

@@ -295,7 +295,7 @@ export class Controller {
     reason?: Reason,
   ): Promise<Response> {
     return this.write((image, position) => {
-      const plan = new ChangePlan(image, position);
+      const plan = new ChangePlan(image, position, this.#context.config.stateHeapBytes);
       const response = decide(plan, this.#context);
       if (!validateOnly) planConsequences(plan, image, this.#context);
       return { records: validateOnly ? [] : plan.records, response };

@@ -37,7 +37,7 @@ export class ShardMemory extends StateAccount {
   /** Set while the shard waits for memory. It ends with its advice. */
   get whyWaiting(): string | undefined {
     if (this.#lack === undefined) return undefined;
-    return `the coordinator of ${partitionName(this.#partition)} is out of service: its ${this.kind} need up to about ${sizeText(this.#lack.estimatedBytes)} of memory, which its node lacks; give the node more memory, move the partition, reduce the node's state, or give these ${this.kind} up by deleting the records of this partition`;
+    return `the coordinator of ${partitionName(this.#partition)} is out of service: its ${this.kind} need up to about ${sizeText(this.#lack.estimatedBytes)} of memory, which its node lacks; give the node more memory, move the partition, or delete unused topics, queues or groups. As the last resort, give all these ${this.kind} up by deleting the records of this partition`;
   }
 
   set(weight: ShardWeight): void {

@@ -1,11 +1,10 @@
+import { FIXED_BYTES } from '../model/fixed-costs.ts';
 import type { StateHolder } from '../model/state-budget.ts';
 import type { LogShared } from './log-shared.ts';
 import type { LogState } from './log-state.ts';
 import { indexHolder } from './segment/index-memory.ts';
 import type { LogWriter } from './write/log-writer.ts';
 
-/** The heap of a replica without records, with its part in replication. */
-const REPLICA_BYTES = 7000;
 const SEGMENT_BYTES = 256;
 const LEADER_EPOCH_BYTES = 64;
 
@@ -42,7 +41,9 @@ export class LogMemory {
     const { segments, epochs, active } = this.#state;
     heap.charge(
       this.#replica,
-      REPLICA_BYTES + segments.length * SEGMENT_BYTES + epochs.entries.length * LEADER_EPOCH_BYTES,
+      FIXED_BYTES.replica +
+        segments.length * SEGMENT_BYTES +
+        epochs.entries.length * LEADER_EPOCH_BYTES,
     );
     offHeap.charge(this.#indexes, active?.indexes?.memoryBytes ?? 0);
   }

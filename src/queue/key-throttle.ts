@@ -2,6 +2,8 @@ import type { KeyLimits } from '../metadata/metadata-records.ts';
 import { Heap } from '../model/heap.ts';
 import { BURST_MS } from './allowances.ts';
 import type { Job } from './job-chunks.ts';
+import { RestingKeys } from './resting-keys.ts';
+import { WEIGHTS } from './weights.ts';
 
 /** A key starts no new job while this many wait to run again, or it could fill the partition. */
 export const MAX_RETRIES_PER_KEY = 100;
@@ -29,6 +31,7 @@ interface Key {
 export class KeyThrottle {
   #limits: KeyLimits;
   readonly #keys = new Map<number, Key>();
+  readonly #resting = new RestingKeys();
   readonly #started = new Map<Job, Key>();
   readonly #next = new Map<Job, Key>();
   readonly #changed = new Set<Key>();
@@ -38,14 +41,24 @@ export class KeyThrottle {
     this.#limits = limits;
   }
 
+  /** Of the heap. */
+  get bytes(): number {
+    return this.#keys.size * WEIGHTS.throttledKey + this.restingBytes;
+  }
+
   /** The number of keys that it remembers. One without jobs stays until its rate has recovered. */
   get size(): number {
-    return this.#keys.size;
+    return this.#keys.size + this.#resting.size;
+  }
+
+  /** What the keys without jobs take of `bytes`. */
+  get restingBytes(): number {
+    return this.#resting.size * WEIGHTS.restingKey;
   }
 
   /** When to call `takeReady` again if nothing else happens. */
   get nextCheckMs(): number {
-    return this.#checks.peek()?.ms ?? Number.POSITIVE_INFINITY;
+    return Math.min(this.#checks.peek()?.ms ?? Number.POSITIVE_INFINITY, this.#resting.sweepMs);
   }
 
   setLimits(limits: KeyLimits, nowMs: number): void {
@@ -53,12 +66,16 @@ export class KeyThrottle {
       this.#spend(key, 0, nowMs);
       key.spent = Math.min(key.spent, limits.burst);
     }
+    const before = this.#limits;
+    this.#resting.rescale(nowMs, (waitMs) =>
+      recoveryMsOf(Math.min(waitMs * perMsOf(before), limits.burst), limits),
+    );
     this.#limits = limits;
   }
 
   /** Keeps a taken job, unless it may start now. */
   holds(job: Job, hash: number, nowMs: number): boolean {
-    const key = this.#keys.get(hash);
+    const key = this.#keys.get(hash) ?? this.#wake(hash, nowMs);
     if (key === undefined) return false;
     const first = key.next ?? key.held.find((each) => this.#hasSlot(key, each)) ?? job;
     if (first === job && this.#hasSlot(key, job) && this.#startMs(key) <= nowMs) return false;
@@ -111,7 +128,8 @@ export class KeyThrottle {
 
   /** Removes and returns the held jobs that may start now, and forgets idle keys. */
   takeReady(nowMs: number): Job[] {
-    while (this.nextCheckMs <= nowMs) {
+    this.#resting.sweep(nowMs);
+    while ((this.#checks.peek()?.ms ?? Number.POSITIVE_INFINITY) <= nowMs) {
       const { ms, key } = this.#checks.pop()!;
       if (ms !== key.checkMs) continue;
       key.checkMs = Number.POSITIVE_INFINITY;
@@ -135,16 +153,29 @@ export class KeyThrottle {
 
   #check(key: Key, nowMs: number): Job | undefined {
     if (key.next !== undefined) return undefined;
-    const isIdle = key.started + key.held.length === 0;
-    if (isIdle && this.#isDue(key, this.#recoveredMs(key, 0), nowMs)) {
-      key.checkMs = Number.POSITIVE_INFINITY;
-      this.#keys.delete(key.hash);
-    }
+    if (key.started + key.held.length === 0) return this.#rest(key, nowMs);
     const at = key.held.findIndex((job) => this.#hasSlot(key, job));
     if (at < 0 || !this.#isDue(key, this.#startMs(key), nowMs)) return undefined;
     key.next = key.held.splice(at, 1)[0]!;
     this.#next.set(key.next, key);
     return key.next;
+  }
+
+  #rest(key: Key, nowMs: number): undefined {
+    key.checkMs = Number.POSITIVE_INFINITY;
+    this.#keys.delete(key.hash);
+    const recoveredMs = this.#recoveredMs(key, 0);
+    if (recoveredMs > nowMs) this.#resting.add(key.hash, recoveredMs);
+  }
+
+  /** Undefined unless the key rests, and has not recovered. */
+  #wake(hash: number, nowMs: number): Key | undefined {
+    const recoveredMs = this.#resting.take(hash) ?? nowMs;
+    if (recoveredMs <= nowMs) return undefined;
+    const key = this.#add(hash, nowMs);
+    key.spent = (recoveredMs - nowMs) * perMsOf(this.#limits);
+    this.#changed.add(key);
+    return key;
   }
 
   /** If not, the key is checked again by then. */
@@ -168,12 +199,11 @@ export class KeyThrottle {
 
   /** When the rate has made up for all but `left` starts. */
   #recoveredMs({ spent, spentMs }: Key, left: number): number {
-    const { rateJobs, ratePerMs } = this.#limits;
-    return spentMs + (rateJobs === 0 ? 0 : ((spent - left) * ratePerMs) / rateJobs);
+    return spentMs + recoveryMsOf(spent - left, this.#limits);
   }
 
   #spend(key: Key, starts: number, nowMs: number): void {
-    const perMs = this.#limits.rateJobs / this.#limits.ratePerMs;
+    const perMs = perMsOf(this.#limits);
     // Each job starts a little late. Without some credit for that, a key would miss its rate.
     const before = Math.max(-BURST_MS * perMs, key.spent - (nowMs - key.spentMs) * perMs);
     [key.spent, key.spentMs] = [perMs === 0 ? 0 : before + starts, nowMs];
@@ -189,7 +219,14 @@ export class KeyThrottle {
   }
 
   #track(job: Job, hash: number, nowMs: number): Key {
-    const key = this.#keys.get(hash) ?? {
+    const key = this.#keys.get(hash) ?? this.#wake(hash, nowMs) ?? this.#add(hash, nowMs);
+    if (!this.#started.has(job)) key.started++;
+    this.#started.set(job, key);
+    return key;
+  }
+
+  #add(hash: number, nowMs: number): Key {
+    const key: Key = {
       hash,
       started: 0,
       running: 0,
@@ -200,8 +237,12 @@ export class KeyThrottle {
       checkMs: Number.POSITIVE_INFINITY,
     };
     this.#keys.set(hash, key);
-    if (!this.#started.has(job)) key.started++;
-    this.#started.set(job, key);
     return key;
   }
 }
+
+const perMsOf = ({ rateJobs, ratePerMs }: KeyLimits): number => rateJobs / ratePerMs;
+
+/** How long the rate takes to make up for so many starts. */
+const recoveryMsOf = (starts: number, { rateJobs, ratePerMs }: KeyLimits): number =>
+  rateJobs === 0 ? 0 : (starts * ratePerMs) / rateJobs;

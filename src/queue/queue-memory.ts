@@ -34,8 +34,7 @@ const SHARES = {
    */
   coordinated: 0.3,
   idleOpenPartitions: 1 / 32,
-  /** For the fixed cost of queues. New ones are refused well before old ones find no place. */
-  createdQueues: 0.55,
+  /** For the fixed cost of queues. `queuesFit` refuses new ones well before that. */
   ledQueues: 0.7,
 } as const;
 const MAX_IDLE_OPEN_BYTES = 8 * 1024 ** 2;
@@ -50,11 +49,6 @@ export const StateKind = {
   readAhead: 'job-records',
   stacks: 'stack-traces',
 } as const;
-
-/** Whether a broker can carry so many queues, and lead and store so many of their partitions. */
-export const queuesFit = ({ heap }: StateBudget, queues: number, partitions: number): boolean =>
-  queues * WEIGHTS.queue + partitions * (WEIGHTS.partition + WEIGHTS.storedPartition) <=
-  bytesOf(SHARES.createdQueues, heap);
 
 /** How much more a coordinator can store. It refuses no save, so its leaders must stop in time. */
 export function freeForStoredJobs({ heap, offHeap }: StateBudget): number {

@@ -4,6 +4,7 @@ import type { WriteResult } from '../coordinator/coordinator-runtime.ts';
 import type { PartitionedShard } from '../coordinator/partition-shard.ts';
 import type { ShardWeight } from '../coordinator/shard-memory.ts';
 import { ApiError, Errors } from '../model/errors.ts';
+import { FIXED_BYTES } from '../model/fixed-costs.ts';
 import { PersistentMap } from '../model/persistent-map.ts';
 import type {
   FindBusyKeysRequest,
@@ -132,7 +133,7 @@ export function findBusyKeys(
 function growth(before: QueueStates, after: QueueStates): ShardWeight {
   let [heapBytes, offHeapBytes] = [0, 0];
   after.forEachChange(before, (_, old = NOTHING, now = NOTHING) => {
-    heapBytes += (Number(old === NOTHING) - Number(now === NOTHING)) * WEIGHTS.storedPartition;
+    heapBytes += (Number(old === NOTHING) - Number(now === NOTHING)) * FIXED_BYTES.storedPartition;
     heapBytes += (now.chunks.size - old.chunks.size) * WEIGHTS.storedChunk;
     now.chunks.forEachChange(old.chunks, (_, oldJobs, jobs) => {
       offHeapBytes += (jobs?.length ?? 0) - (oldJobs?.length ?? 0);

@@ -1,12 +1,8 @@
 import { type Chunk, decodeChunk } from './job-chunks.ts';
 import { SharedTexts } from './shared-texts.ts';
 
-/** What the parts of a queue take of the heap, in bytes. */
+/** What the parts of a queue take of the heap, in bytes, beyond their `FIXED_BYTES`. */
 export const WEIGHTS = {
-  /** On every broker, with its metrics and the metadata of its two topics. */
-  queue: 32_000,
-  /** At the leader, also while it rests. */
-  partition: 500,
   openPartition: 11_000,
   /** Without its jobs. */
   chunk: 120,
@@ -17,10 +13,10 @@ export const WEIGHTS = {
   /** The typed array of a key that blocks records. It counts from the first, as only that is stored. */
   blockedList: 250,
   throttledKey: 330,
+  restingKey: 90,
   /** A record that was read ahead, without its bytes. */
   offer: 700,
   /** At the coordinator. */
-  storedPartition: 450,
   storedChunk: 300,
 } as const;
 

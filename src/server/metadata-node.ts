@@ -60,7 +60,11 @@ export class MetadataNode {
     };
     this.#local = {
       controller: new Controller(
-        { ...config, diskIgnoresCase: data.ignoresCase },
+        {
+          ...config,
+          diskIgnoresCase: data.ignoresCase,
+          stateHeapBytes: data.stateBudget.heap.limitBytes,
+        },
         env.random,
         quorum,
         cluster,

@@ -7,6 +7,7 @@ import { checkUnknown, type GivenSettings, parseSettings } from '../config/parse
 import { lazySettingValues } from '../config/setting-values.ts';
 import { withoutUnitKeys } from '../config/unit-keys.ts';
 import { controllerSettings } from '../controller/controller-config.ts';
+import { delay } from '../env/abortable.ts';
 import { PauseWatch } from '../env/pause-watch.ts';
 import type { Env } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
@@ -51,6 +52,7 @@ import { DataDirectory } from './storage/data-directory.ts';
 import { describeLog } from './storage/describe-log.ts';
 import { checkMetadataAge } from './storage/metadata-age.ts';
 import { openBucket } from './storage/remote-store.ts';
+import { whyReplicasDoNotFit } from './storage/replica-room.ts';
 
 export interface ServerOptions {
   /** The folder for all data of the node, as an absolute path. It is made if it is missing. */
@@ -85,6 +87,7 @@ export interface ServerDeps {
 }
 
 const DEFAULT_IO_THREADS = 4;
+const ROOM_POLL_MS = 1_000;
 /** How long a stop waits until the controller has taken the broker out of service. */
 const LEAVE_MS = 2_000;
 /** A stop waits at least this long for the disk. */
@@ -301,6 +304,7 @@ export class Server {
     await metadata.enter(() => this.#broker, this.#pauses);
     await access.applyFirst(metadata);
     access.warnOfSlips(replica.image);
+    await this.#awaitRoomForReplicas(metadata, stateBudget.heap.limitBytes);
     this.#throwIfEnding();
     const topicDefaults = parseSettings(topicLogDefaultSettings, options.settings);
     this.#notReady = ['recovering the logs'];
@@ -374,6 +378,21 @@ export class Server {
     registerBrokerMetrics(metrics, this.#broker);
     if (this.#peers !== undefined) this.#pauses.start();
     this.#notReady = [];
+  }
+
+  /** A node with too little memory for its logs still votes, so that the others can purge topics. */
+  async #awaitRoomForReplicas(metadata: MetadataNode, limitBytes: number): Promise<void> {
+    const { env, logger } = this.#deps;
+    for (let isFirst = true; ; isFirst = false) {
+      const { image } = metadata.replica;
+      const lack = whyReplicasDoNotFit(image, nodeId(this.nodeId), limitBytes);
+      if (lack === undefined) return;
+      if (image.brokers.size <= 1) throw new Error(lack);
+      const reason = `${lack}, or purge topics through another node`;
+      if (isFirst) logger.error({ reason }, 'this node only votes, and does not open its logs');
+      this.#notReady = [reason];
+      await delay(ROOM_POLL_MS, env.timers, metadata.closing);
+    }
   }
 
   /**

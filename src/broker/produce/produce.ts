@@ -64,8 +64,8 @@ export interface ProduceOptions {
   readonly timeoutMs: number;
   /** Without it transactional batches are refused. */
   readonly transaction?: TransactionTerms | undefined;
-  /** The producer numbers its batches for each topic id. Clients do so for each name. */
-  readonly numbersById?: boolean;
+  /** Of scheduled records. Their producer numbers its batches by topic id, and clients do by name. */
+  readonly isDelivery?: boolean;
   /** The producer sends more batches before its first is answered, as Kafka's do. */
   readonly pipelinesFirst?: boolean;
 }
@@ -102,7 +102,7 @@ export interface ProduceDeps {
 interface Waiting {
   readonly acks: RequiredAcks;
   readonly deadlineMs: number;
-  readonly numbersById: boolean;
+  readonly isDelivery: boolean;
   /** Only with `pipelinesFirst`. */
   readonly batchId?: BatchId;
   readonly guard: EraseGuard;
@@ -150,7 +150,7 @@ export class Produce {
   /** Appends a batch that a broker has made itself. Rejects with `ApiError`. */
   async appendOwn(
     item: ProduceItem,
-    options: Pick<ProduceOptions, 'numbersById'> = {},
+    options: Pick<ProduceOptions, 'isDelivery'> = {},
   ): Promise<void> {
     const { error, detail } = (await this.run([item], { ...OWN_OPTIONS, ...options }))[0]!;
     if (error !== Errors.NONE)
@@ -174,11 +174,11 @@ export class Produce {
       if (pending === 0) response.resolve(results);
     };
     const deadlineMs = this.#deps.clock.monotonicMs() + options.timeoutMs;
-    const { acks, numbersById = false, transaction } = options;
+    const { acks, isDelivery = false, transaction } = options;
     const shared = {
       acks,
       deadlineMs,
-      numbersById,
+      isDelivery,
       guard,
       transaction,
       settled: settle,
@@ -337,15 +337,16 @@ export class Produce {
     partition: Partition,
     records: Uint8Array,
     origin: 'client' | 'transaction',
-    { acks, deadlineMs, numbersById, batchId, content, settled }: Waiting,
+    { acks, deadlineMs, isDelivery, batchId, content, settled }: Waiting,
     result: ProduceResult,
   ): void {
     const overtakes = this.#firstBatches.wouldOvertake(partition, batchId);
-    let outcome = overtakes ? OVERTAKES : partition.append(records, origin, acks, content);
+    const from = isDelivery ? 'delivery' : origin;
+    let outcome = overtakes ? OVERTAKES : partition.append(records, from, acks, content);
     if (
       outcome.ok &&
       outcome.duplicate &&
-      !numbersById &&
+      !isDelivery &&
       partition.predatesName(outcome.baseOffset)
     )
       outcome = OF_FORMER_NAME;

@@ -14,7 +14,7 @@ export class BlockedScan {
 
   /** Of the records that it has read ahead. */
   get bytes(): number {
-    return this.#walk?.bytes ?? 0;
+    return this.#walk?.heldBytes ?? 0;
   }
 
   /** Whether it has still to find records, and memory for them. */

@@ -79,9 +79,9 @@ export class KeyGate {
     const { throttle } = this.#jobs;
     if (throttle === undefined) return;
     const nowMs = this.#nowMs;
-    const keyCount = throttle.size;
+    const { bytes } = throttle;
     for (const job of throttle.takeReady(nowMs)) this.#jobs.release(job);
-    if (throttle.size < keyCount) this.#memory.charge();
+    if (throttle.bytes < bytes) this.#memory.charge();
     const ms = throttle.nextCheckMs;
     if (ms >= (this.#check?.ms ?? Number.POSITIVE_INFINITY)) return;
     this.#check?.timer.cancel();

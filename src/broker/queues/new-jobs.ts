@@ -38,7 +38,7 @@ export class NewJobs {
 
   /** Of those records. */
   get bytes(): number {
-    return this.#walk?.bytes ?? 0;
+    return this.#walk?.heldBytes ?? 0;
   }
 
   forget(): void {

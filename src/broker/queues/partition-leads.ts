@@ -1,6 +1,6 @@
+import { FIXED_BYTES } from '../../model/fixed-costs.ts';
 import type { StateHolder } from '../../model/state-budget.ts';
 import { StateKind } from '../../queue/queue-memory.ts';
-import { WEIGHTS } from '../../queue/weights.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
 import { areSame, type LedTopic } from './led-topics.ts';
@@ -108,7 +108,7 @@ export class PartitionLeads {
   }
 
   #charge(): void {
-    const bytes = WEIGHTS.queue + this.#leads.size * WEIGHTS.partition;
+    const bytes = FIXED_BYTES.queue + this.#leads.size * FIXED_BYTES.ledPartition;
     this.#deps.memory.budget.heap.charge(this.#holder, bytes);
   }
 }

@@ -55,6 +55,8 @@ export class PartitionMemory {
     if (this.#jobs.blockedCount >= MAX_BLOCKED)
       return `${MAX_BLOCKED} records wait for earlier jobs of their keys, so it reads no further`;
     if (this.mayAddJob() && this.#mayBlock()) return '';
+    if ((this.#jobs.throttle?.restingBytes ?? 0) > this.#jobs.heapBytes / 2)
+      return "the keys that `perKey.rate` still counts fill the queue's share of the broker's memory, so it begins no more jobs until they have recovered; shorten the rate's period, or give the broker more memory";
     const whose = this.#queue.waitsForCoordinator ? 'its coordinator' : 'the broker';
     return `the queue's unfinished jobs fill its share of ${whose}'s memory, so it begins no more`;
   }

@@ -2,6 +2,7 @@ import { CorruptError } from '../../codec/reader.ts';
 import { type ScannedLog, type ScanOptions, scanLog } from '../../log/read/scan.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { type Origin, originOf } from '../../queue/origin.ts';
+import type { BatchView } from '../../records/batch-view.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
@@ -13,15 +14,21 @@ export class RecordWalk {
   readonly nextOffset: number;
   readonly bytes: number;
   readonly #batches: readonly Uint8Array[];
-  readonly #cursors: Iterator<RecordCursor, undefined>;
+  readonly #unread: Iterator<BatchView, undefined>;
   #cursor: RecordCursor | undefined;
+  #isCompressed = false;
   #isAtRecord = false;
 
   constructor(batches: readonly Uint8Array[], bytes: number, nextOffset: number) {
     this.nextOffset = nextOffset;
     this.bytes = bytes;
     this.#batches = batches;
-    this.#cursors = cursorsOf(batches);
+    this.#unread = withRecords(batches);
+  }
+
+  /** The memory that it takes: the read, and the records of the current batch once decompressed. */
+  get heldBytes(): number {
+    return this.bytes + (this.#isCompressed ? (this.#cursor?.keptBytes ?? 0) : 0);
   }
 
   /** Goes through the records from an offset on, and leaves this walk where it is. */
@@ -51,8 +58,11 @@ export class RecordWalk {
       while (!this.#isAtRecord || this.#cursor!.offset < from) {
         this.#isAtRecord = this.#cursor?.advance() ?? false;
         if (this.#isAtRecord) continue;
-        this.#cursor = this.#cursors.next().value;
-        if (this.#cursor === undefined) return undefined;
+        this.#cursor = undefined;
+        const batch = this.#unread.next().value;
+        if (batch === undefined) return undefined;
+        this.#cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
+        this.#isCompressed = batch.compression !== 0;
       }
       return this.#cursor;
     } catch (cause) {
@@ -63,11 +73,8 @@ export class RecordWalk {
   }
 }
 
-function* cursorsOf(batches: readonly Uint8Array[]): Generator<RecordCursor, undefined> {
-  for (const batch of batches.flatMap(splitBatches)) {
-    if (batch.isControl) continue;
-    yield new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
-  }
+function* withRecords(batches: readonly Uint8Array[]): Generator<BatchView, undefined> {
+  for (const batch of batches.flatMap(splitBatches)) if (!batch.isControl) yield batch;
 }
 
 /** `scanLog` by records. A walk is valid until the next one, and may begin before its `from`. */

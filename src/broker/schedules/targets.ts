@@ -134,7 +134,7 @@ export class Targets {
       producer: { id: producerId(request.producerId), epoch: request.serial, baseSequence: 0 },
     });
     const item = { topic, topicId, partition, records };
-    await this.#deps.produce.appendOwn(item, { numbersById: true });
+    await this.#deps.produce.appendOwn(item, { isDelivery: true });
   }
 
   #describe(topic: TopicImage): TargetTopic {

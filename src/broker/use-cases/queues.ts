@@ -21,7 +21,6 @@ import type {
   ResetQueueResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
 import { mutationQuota, TOPICS_OF_A_QUEUE } from '../access/mutation-quota.ts';
-import { demandRoomForQueue } from '../queues/queue-admission.ts';
 import type { OpenWorker, WorkerSink } from '../queues/worker-session.ts';
 import { spreadFilter } from './queue-filters.ts';
 import { checkNoJobsIn, hasNoWaitingJobs } from './remaining-jobs.ts';
@@ -93,8 +92,6 @@ export const queueUseCases: UseCaseTable<QueueUseCases> = {
       checkControlsLevel(metadata.image, request);
       const { name, filter, validateOnly } = request;
       const known = metadata.image.queues.get(name);
-      if (known === undefined)
-        demandRoomForQueue(metadata.image, context.stateBudget, request.topics);
       // Afterwards the queue may have passed over them already.
       const isEmpty =
         known &&

@@ -10,7 +10,7 @@ import { checkClientBatch } from '../../records/validate-batch.ts';
 import { hasVersions, isCompacted, type TopicLogConfig } from '../topic-config.ts';
 
 /** See `AppendOrigin`. */
-export type LedOrigin = 'client' | 'append' | 'copy' | 'transaction' | 'coordinator';
+export type LedOrigin = 'client' | 'delivery' | 'append' | 'copy' | 'transaction' | 'coordinator';
 
 export const getsAppendTime = (config: TopicLogConfig, origin: LedOrigin): boolean =>
   config.messageTimestampType === 'LogAppendTime' && origin !== 'copy';

@@ -34,6 +34,7 @@ import {
  * - `client`, `transaction`, `coordinator`: this broker is the leader and assigns the offsets. With
  * `transaction` the caller vouches that a coordinator knows the transaction of the first batch.
  * Only a coordinator may write control batches.
+ * - `delivery`: like `client`, for scheduled records that are due.
  * - `append`, `copy`: like `client`, for an append to keys, and for the batches of another event
  * store, which keep their timestamps.
  * - `leader`: this broker is a follower and keeps the offsets and epochs of the batches.
@@ -143,10 +144,10 @@ export class LogAppender {
 
   /**
    * Refuses only the first batch of a producer. One that was forgotten goes on, or its next batch
-   * might overtake the refused one. A transaction must be able to end, so a coordinator goes on, too.
+   * might overtake the refused one. Markers and deliveries go on, too, as they free memory.
    */
   #checkMemory(batches: readonly BatchView[], origin: LedOrigin): Refusal | null {
-    if (origin === 'coordinator') return null;
+    if (origin === 'coordinator' || origin === 'delivery') return null;
     const { table } = this.#state.producers;
     for (const { hasProducer, baseSequence, producerId } of batches)
       if (hasProducer && mayBeginEpoch(baseSequence) && table.entry(producerId) === undefined)

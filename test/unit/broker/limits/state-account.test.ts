@@ -110,3 +110,27 @@ test('a node that is full of the schedules of one topic takes those of another',
   await run(Promise.allSettled(Array.from({ length: 40 }, (_, n) => add(5 + n))));
   expect((await failure(add(999))).message).toContain('of topic u');
 });
+
+test('groups that exist stop growing near the budget, and go on committing', async () => {
+  const { client, cluster, run } = await smallNode(1, 1_500_000);
+  const admin = client.admin();
+  await run(admin.createTopic({ name: 'wide', partitionCount: 100 }));
+  const commit = async (n, topic, metadata = '') =>
+    (await run(admin.resetGroupOffsets(`g${n}`, [{ topic, to: 'earliest', metadata }])))[0].error;
+  for (let n = 0; n < 30; n++) await commit(n, 't');
+  for (let n = 0; n < 29; n++) await commit(n, 'wide');
+  expect((await commit(29, 'wide')).message).toContain('no memory for more offsets');
+  const { heap } = cluster.servers.node(1).server.broker.services.stateBudget;
+  expect(heap.heldBytes() / heap.limitBytes).toBeLessThan(1.2);
+  expect(await commit(0, 't', 'short')).toBeUndefined();
+  expect((await commit(0, 't', LONG_NAME)).code).toBe('OFFSET_METADATA_TOO_LARGE');
+});
+
+test('a node that refuses new producers delivers scheduled records', async () => {
+  const { client, cluster, run, pass } = await smallNode();
+  await run(client.producer().schedule({ topic: 't', partition: 0, value: 'v', delayMs: 2_000 }));
+  const { stateBudget, replicas } = cluster.servers.node(1).server.broker.services;
+  stateBudget.heap.charge({ kind: 'producers', name: 'other' }, 2e6);
+  await pass(4_000);
+  expect(replicas.partition('t', 0).highWatermark).toBe(1);
+});

@@ -54,6 +54,28 @@ test('in an outage the largest queue waits and is named, another goes on, and no
   expect(kinds.join()).not.toMatch(/job|queue|stack/);
 });
 
+test('records that were read ahead count with their size after decompression', async () => {
+  const { client, work, run, pass, budget } = await smallWorld('64MiB');
+  const producer = client.producer({ compression: 'zstd', value: 'json' });
+  await run(producer.sendBatch(upTo(100).map(() => ({ topic: 't', value: 'x'.repeat(1_000) }))));
+  work(hang);
+  await pass(1_000);
+  expect(budget().offHeap.heldBytes('job-records')).toBeGreaterThan(50_000);
+});
+
+test('keys that only wait for their rate are cheap, named when they fill the queue, and freed', async () => {
+  const perKey = { rate: { jobs: 1, perMs: 60_000 } };
+  const { work, client, run, pass, health } = await smallWorld('512KiB', { perKey });
+  const { seen } = work(() => {}, { concurrency: 100 });
+  const records = upTo(6_000).map((n) => ({ topic: 't', key: `${n}`, value: '1' }));
+  await run(client.producer().sendBatch(records));
+  await pass(10_000);
+  expect(seen.length).toBeGreaterThan(2_500);
+  expect(await health()).toMatch(/held up.*`perKey.rate` still counts/);
+  await pass(125_000);
+  expect(seen.length).toBe(6_000);
+});
+
 const STORED = { kind: 'stored-jobs', name: 'other' };
 
 test('a queue waits while its coordinator has stored all that it can load again', async () => {

@@ -8,6 +8,8 @@ export const FIXED_BYTES = {
   ledPartition: 500,
   /** The same at the coordinator. */
   storedPartition: 450,
+  /** Of a client, while it is idle. */
+  connection: 7_000,
 } as const;
 
 const MIB = 1024 ** 2;
@@ -15,7 +17,9 @@ const MIB = 1024 ** 2;
 /** The share of the budget that idle queues may take, and the least that every node can spare. */
 const QUEUES = { share: 0.55, minBytes: MIB };
 const MIN_BYTES = 4 * MIB;
-/** A node opens its logs up to this share, so that a little less memory than before will do. */
+/** For replicas and queues together. The rest is for connections and all that grows. */
+const ADMITTED_SHARE = 0.85;
+/** A node opens its logs up to this share, so that somewhat less memory than before will do. */
 const OPENING_SHARE = 1.3;
 
 /** @param partitions those of queues that the node leads and stores */
@@ -29,7 +33,7 @@ export const queuesFit = (queueBytes: number, limitBytes: number): boolean =>
 
 /** How many replicas a node may be given beside its queues. */
 export const mostReplicas = (queueBytes: number, limitBytes: number): number =>
-  Math.floor((Math.max(MIN_BYTES, limitBytes) - queueBytes) / FIXED_BYTES.replica);
+  Math.floor((Math.max(MIN_BYTES, ADMITTED_SHARE * limitBytes) - queueBytes) / FIXED_BYTES.replica);
 
 export const mostOpenedReplicas = (limitBytes: number): number =>
-  Math.floor(OPENING_SHARE * mostReplicas(0, limitBytes));
+  Math.floor((OPENING_SHARE * Math.max(MIN_BYTES, limitBytes)) / FIXED_BYTES.replica);

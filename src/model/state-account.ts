@@ -1,5 +1,5 @@
 import type { StateBudget, StateHolder, StatePool } from './state-budget.ts';
-import { OVERDRAFT_SHARE, STATE_STEPS } from './state-steps.ts';
+import { OVERDRAFT_SHARE, STATE_STEPS, type StateStep } from './state-steps.ts';
 
 /** State in the node's budget that cannot be evicted. Its owner refuses new things when it is full. */
 export class StateAccount implements StateHolder {
@@ -19,7 +19,11 @@ export class StateAccount implements StateHolder {
   }
 
   get isFull(): boolean {
-    return this.#pool.hasReached(STATE_STEPS.refuseEntries, this.kind, 1);
+    return this.hasReached(STATE_STEPS.refuseEntries);
+  }
+
+  hasReached(step: StateStep): boolean {
+    return this.#pool.hasReached(step, this.kind, 1);
   }
 
   /** On a full node, a user of this kind may still hold a quarter of what is left of the overdraft. */

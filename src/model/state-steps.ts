@@ -15,7 +15,9 @@ type StepName =
   | 'refuseProducerIds'
   | 'refuseEntries'
   | 'refuseProducers'
+  | 'stopLargeGroups'
   | 'parkProducers'
+  | 'stopSmallGroups'
   | 'leaveShardsUnloaded';
 
 /** In the order in which a filling node reaches them. Queues stop earlier: see `QueueMemory`. */
@@ -25,8 +27,11 @@ export const STATE_STEPS: Readonly<Record<StepName, StateStep>> = {
   /** New groups, transactional ids, scheduled records and share sessions. */
   refuseEntries: { full: 1, own: 0.02, minBytes: MIB / 4 },
   refuseProducers: { full: 1, own: 0.125, minBytes: MIB },
+  /** They get no offsets for more partitions. A consumer that cannot commit may later skip records. */
+  stopLargeGroups: { full: 1.1, own: 0.04, minBytes: MIB / 4 },
   /** Only a follower or a start gets this far, as neither can refuse. */
   parkProducers: { full: 1.15, own: 0.25, minBytes: MIB },
+  stopSmallGroups: { full: 1.2, own: 0.25, minBytes: MIB / 4 },
   /** Last, so that what has filled a node fits into it again. */
   leaveShardsUnloaded: { full: 1.2, own: 0.04, minBytes: MIB },
 };

@@ -165,7 +165,7 @@ export class KeyThrottle {
     key.checkMs = Number.POSITIVE_INFINITY;
     this.#keys.delete(key.hash);
     const recoveredMs = this.#recoveredMs(key, 0);
-    if (recoveredMs > nowMs) this.#resting.add(key.hash, recoveredMs);
+    if (recoveredMs > nowMs) this.#resting.add(key.hash, recoveredMs, nowMs);
   }
 
   /** Undefined unless the key rests, and has not recovered. */

@@ -27,7 +27,9 @@ const SHARES = {
   reserve: 0.05,
   /** A queue with no more beyond its reserve may use the overdraft, so that a healthy one goes on. */
   smallQueue: 1 / 64,
+  /** Outside the heap, too. Above the first, queues read little ahead, and above the second nothing. */
   readAhead: 0.2,
+  mostReadAhead: 0.5,
   /**
    * What a coordinator stores for the leaders of its queues. After a failover that must fit beside
    * the `newJobs` of another node, within `STATE_STEPS.leaveShardsUnloaded`.
@@ -129,6 +131,12 @@ export class QueueMemory {
   /** If not, all queues of the node read only a little ahead. */
   get readsFreely(): boolean {
     return readsFreely(this.budget.heap) && readsFreely(this.budget.offHeap);
+  }
+
+  /** If not, a queue of the node has records only while a worker waits for them. */
+  get mayKeepRecords(): boolean {
+    const { offHeap } = this.budget;
+    return offHeap.heldBytes(StateKind.readAhead) < bytesOf(SHARES.mostReadAhead, offHeap);
   }
 
   /** Whether the search for stored blocked records may go on. */

@@ -6,44 +6,66 @@ const BETWEEN_SWEEPS_MS = 1_000;
  * every customer of the day, so each keeps only the time of its recovery. Times are monotonic.
  */
 export class RestingKeys {
+  size = 0;
   /** When to call `sweep`. */
   sweepMs: number = Number.POSITIVE_INFINITY;
-  /** By hash, about in the order of their times. */
-  readonly #recoveredMs = new Map<number, number>();
+  /**
+   * Times of recovery by hash, the oldest first. Keys share a line if their waits lie within a factor
+   * of two, so one that has used a large burst keeps no others from being forgotten.
+   */
+  readonly #lines = new Map<number, Map<number, number>>();
 
-  get size(): number {
-    return this.#recoveredMs.size;
-  }
-
-  add(hash: number, recoveredMs: number): void {
-    this.#recoveredMs.set(hash, recoveredMs);
-    if (this.sweepMs === Number.POSITIVE_INFINITY) this.sweepMs = recoveredMs;
+  add(hash: number, recoveredMs: number, nowMs: number): void {
+    const length = Math.ceil(Math.log2(Math.max(BETWEEN_SWEEPS_MS, recoveredMs - nowMs)));
+    let line = this.#lines.get(length);
+    if (line === undefined) {
+      line = new Map();
+      this.#lines.set(length, line);
+      this.sweepMs = Math.min(this.sweepMs, recoveredMs);
+    }
+    line.set(hash, recoveredMs);
+    this.size++;
   }
 
   /** Removes a key, and returns when it recovers; undefined if it is not known. */
   take(hash: number): number | undefined {
-    const recoveredMs = this.#recoveredMs.get(hash);
-    if (recoveredMs !== undefined) this.#recoveredMs.delete(hash);
-    return recoveredMs;
+    for (const line of this.#lines.values()) {
+      const recoveredMs = line.get(hash);
+      if (recoveredMs === undefined) continue;
+      line.delete(hash);
+      this.size--;
+      return recoveredMs;
+    }
+    return undefined;
   }
 
-  /** Forgets the oldest keys, as far as they have recovered. */
+  /** Forgets the oldest keys of each line, as far as they have recovered. */
   sweep(nowMs: number): void {
     if (nowMs < this.sweepMs) return;
-    this.sweepMs = Number.POSITIVE_INFINITY;
-    for (const [hash, recoveredMs] of this.#recoveredMs) {
-      if (recoveredMs > nowMs) {
-        this.sweepMs = Math.max(recoveredMs, nowMs + BETWEEN_SWEEPS_MS);
-        return;
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const [length, line] of this.#lines) {
+      for (const [hash, recoveredMs] of line) {
+        if (recoveredMs > nowMs) {
+          nextMs = Math.min(nextMs, recoveredMs);
+          break;
+        }
+        line.delete(hash);
+        this.size--;
       }
-      this.#recoveredMs.delete(hash);
+      if (line.size === 0) this.#lines.delete(length);
     }
+    this.sweepMs = Math.max(nextMs, nowMs + BETWEEN_SWEEPS_MS);
   }
 
   /** For a new rate. `waitOf` turns the time that a key still has to wait into the new one. */
   rescale(nowMs: number, waitOf: (waitMs: number) => number): void {
-    for (const [hash, recoveredMs] of this.#recoveredMs)
-      this.#recoveredMs.set(hash, nowMs + waitOf(Math.max(0, recoveredMs - nowMs)));
-    if (this.size > 0) this.sweepMs = nowMs;
+    const lines = [...this.#lines.values()];
+    this.#lines.clear();
+    [this.size, this.sweepMs] = [0, Number.POSITIVE_INFINITY];
+    for (const line of lines)
+      for (const [hash, recoveredMs] of line) {
+        const waitMs = waitOf(recoveredMs - nowMs);
+        if (waitMs > 0) this.add(hash, nowMs + waitMs, nowMs);
+      }
   }
 }

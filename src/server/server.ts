@@ -29,6 +29,7 @@ import type { Metrics } from '../telemetry/metrics.ts';
 import { tierSettings } from '../tier/tier-config.ts';
 import { allSettings } from './all-settings.ts';
 import { HealthMetric } from './health-metric.ts';
+import { chargeConnections } from './listeners/connection-memory.ts';
 import type { ServingNode } from './listeners/console-client.ts';
 import type { Readiness } from './listeners/http.ts';
 import { type ListenerPlan, planListeners } from './listeners/listener-plan.ts';
@@ -376,6 +377,8 @@ export class Server {
     this.#throwIfEnding();
     this.#listeners.begin();
     registerBrokerMetrics(metrics, this.#broker);
+    const { signal } = this.#stopping;
+    chargeConnections(stateBudget, () => this.#listeners.connectionCount, env.timers, signal);
     if (this.#peers !== undefined) this.#pauses.start();
     this.#notReady = [];
   }

@@ -30,6 +30,7 @@ import { topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { StateAccount } from '../../model/state-account.ts';
+import { STATE_STEPS } from '../../model/state-steps.ts';
 import type { TransactionMarker } from '../../records/control-batch.ts';
 import type { ProducerEpoch } from '../../transaction/transaction-state.ts';
 import type { ClassicMembers } from './classic-members.ts';
@@ -63,12 +64,13 @@ export type StableOffset =
 /** One entry of the log takes this many deletions. They fit even with the longest names. */
 const DELETIONS_AT_A_TIME = 100;
 
-/** About what an offset takes. */
-const OFFSET_BYTES = 370;
+/** The most offsets of a small group. */
+const FEW_OFFSETS = 256;
 /** Metadata of so many characters is never refused for memory. */
 const FREE_METADATA = 256;
+/** All clients retry after this error, and keep their partitions meanwhile. */
 const NO_MEMORY: ProtocolError = {
-  ...Errors.POLICY_VIOLATION,
+  ...Errors.COORDINATOR_LOAD_IN_PROGRESS,
   message:
     'the node has no memory for more offsets (state.heap.bytes); delete unused groups, or give it more memory',
 };
@@ -189,10 +191,10 @@ export class GroupOffsets {
     return [...found.values()];
   }
 
-  /** On a full node, only a small group may. */
   #mayGrow(state: GroupState, groupId: string): boolean {
-    const memory = this.#memory;
-    return !memory.isFull || memory.isSmallUser(offsetsOf(state, groupId).size * OFFSET_BYTES);
+    const { stopSmallGroups, stopLargeGroups } = STATE_STEPS;
+    const isSmall = offsetsOf(state, groupId).size < FEW_OFFSETS;
+    return !this.#memory.hasReached(isSmall ? stopSmallGroups : stopLargeGroups);
   }
 
   /** Lets an offset replace an older one. After the error for metadata, our client commits without. */

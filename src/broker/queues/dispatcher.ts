@@ -408,6 +408,10 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     // Records that no waiting worker reads must not take the place of those that one waits for.
     const workers = [...this.#workers];
     const waiting = workers.filter(({ freeCapacity }) => freeCapacity > 0);
+    if (waiting.length === 0 && !this.#deps.memory.mayKeepRecords) {
+      for (const { reader } of this.#partitions.values()) reader.putBack();
+      return;
+    }
     const readers = waiting.length > 0 ? waiting : workers;
     const monotonicMs = this.#deps.clock.monotonicMs();
     let dueMs = Number.POSITIVE_INFINITY;

@@ -72,6 +72,12 @@ export class Listeners {
     this.#deps = deps;
   }
 
+  /** Of all listeners for records. */
+  get connectionCount(): number {
+    const all = [this.grpc, this.httpApi, this.kafka];
+    return all.reduce((sum, each) => sum + (each?.connectionCount ?? 0), 0);
+  }
+
   /** Health, metrics and the console answer while the node starts. */
   async openHttp({ tls }: ListenerPlan, loginConfig: LoginConfig): Promise<void> {
     const { httpListener, insecure, httpInsecure } = this.#config;

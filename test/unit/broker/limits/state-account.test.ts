@@ -111,19 +111,29 @@ test('a node that is full of the schedules of one topic takes those of another',
   expect((await failure(add(999))).message).toContain('of topic u');
 });
 
-test('groups that exist stop growing near the budget, and go on committing', async () => {
-  const { client, cluster, run } = await smallNode(1, 1_500_000);
+test('groups that exist stop growing on a full node, the small ones last', async () => {
+  const { client, cluster, run, failure } = await smallNode(1, 4e6);
   const admin = client.admin();
-  await run(admin.createTopic({ name: 'wide', partitionCount: 100 }));
-  const commit = async (n, topic, metadata = '') =>
-    (await run(admin.resetGroupOffsets(`g${n}`, [{ topic, to: 'earliest', metadata }])))[0].error;
-  for (let n = 0; n < 30; n++) await commit(n, 't');
-  for (let n = 0; n < 29; n++) await commit(n, 'wide');
-  expect((await commit(29, 'wide')).message).toContain('no memory for more offsets');
+  await run(admin.createTopic({ name: 'wide', partitionCount: 256 }));
+  await run(admin.createTopic({ name: 'new', partitionCount: 1 }));
+  const commit = (group, topic, metadata = '') =>
+    admin.resetGroupOffsets(group, [{ topic, to: 'earliest', metadata }], { timeoutMs: 2_000 });
+  const errorOf = async (...offset) => (await run(commit(...offset)))[0].error;
+  await errorOf('large', 'wide');
+  for (const group of ['small', 'tiny']) await errorOf(group, 't');
   const { heap } = cluster.servers.node(1).server.broker.services.stateBudget;
-  expect(heap.heldBytes() / heap.limitBytes).toBeLessThan(1.2);
-  expect(await commit(0, 't', 'short')).toBeUndefined();
-  expect((await commit(0, 't', LONG_NAME)).code).toBe('OFFSET_METADATA_TOO_LARGE');
+  const others = { kind: 'groups', name: 'others' };
+  const fillTo = (share) => {
+    heap.release(others);
+    heap.charge(others, share * heap.limitBytes - heap.heldBytes());
+  };
+  fillTo(1.15);
+  expect((await failure(commit('large', 'new'))).message).toContain('no memory for more offsets');
+  expect(await errorOf('large', 'wide', 'short')).toBeUndefined();
+  expect((await errorOf('large', 'wide', LONG_NAME)).code).toBe('OFFSET_METADATA_TOO_LARGE');
+  expect(await errorOf('small', 'new')).toBeUndefined();
+  fillTo(1.21);
+  expect((await failure(commit('tiny', 'new'))).message).toContain('no memory for more offsets');
 });
 
 test('a node that refuses new producers delivers scheduled records', async () => {

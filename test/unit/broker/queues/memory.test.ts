@@ -63,6 +63,21 @@ test('records that were read ahead count with their size after decompression', a
   expect(budget().offHeap.heldBytes('job-records')).toBeGreaterThan(50_000);
 });
 
+test('many queues with busy workers keep no more records than the budget has room for', async () => {
+  const { client, admin, run, pass, sleep, budget } = await smallWorld('64MiB', {}, 1, '2MiB');
+  const producer = client.producer({ compression: 'zstd', batchBytes: 500_000, value: 'json' });
+  await run(producer.sendBatch(upTo(20).map(() => ({ topic: 't', value: 'x'.repeat(20_000) }))));
+  let done = 0;
+  for (const n of upTo(20)) {
+    await run(admin.createQueue(`q${n}`, { topics: ['t'] }));
+    void client.queue(`q${n}`).run(() => sleep(1_000).then(() => done++));
+  }
+  await pass(2_500);
+  expect(budget().offHeap.heldBytes('job-records')).toBeLessThan(2 * 1024 ** 2);
+  await pass(25_000);
+  expect(done).toBe(400);
+});
+
 test('keys that only wait for their rate are cheap, named when they fill the queue, and freed', async () => {
   const perKey = { rate: { jobs: 1, perMs: 60_000 } };
   const { work, client, run, pass, health } = await smallWorld('512KiB', { perKey });

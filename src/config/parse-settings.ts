@@ -54,11 +54,18 @@ export function checkUnknown(given: GivenSettings, groups: readonly AnySettingGr
  * follow the suggestion tend to keep the number, so it mentions a different unit.
  */
 export function hintFor(key: string, known: readonly string[]): string {
-  const nearest = nearestKey(key, known);
+  const nearest = counterpartOf(key, known) ?? nearestKey(key, known);
   if (nearest === undefined) return '';
   const unit = unitOf(nearest);
   const note = unit === undefined || unit === unitOf(key) ? '' : `, which is in ${unitNotes[unit]}`;
   return `, did you mean ${nearest}${note}`;
+}
+
+/** A broker's default for topics has `log.` before the topic's key, and may count hours or minutes. */
+function counterpartOf(key: string, known: readonly string[]): string | undefined {
+  const bare = key.replace(/^log\./, '');
+  const inMs = bare.replace(/\.(hours|minutes)$/, '.ms');
+  return [bare, `log.${bare}`, inMs].find((each) => known.includes(each));
 }
 
 const unitNotes: { readonly [unit: string]: string } = {

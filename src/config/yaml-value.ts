@@ -3,13 +3,14 @@ import {
   isAlias,
   isScalar,
   isSeq,
+  Lexer,
   LineCounter,
   type ParsedNode,
   parseDocument,
   visit,
 } from 'yaml';
+import { printable } from '../model/printable.ts';
 import { hintFor } from './parse-settings.ts';
-import { withLineFeeds } from './settings-file.ts';
 import { noUnits, parseQuantity, type Units } from './units.ts';
 
 // The library takes long to load, so only code that is itself loaded on demand imports this file.
@@ -19,13 +20,31 @@ const MAX_DEPTH = 16;
 /** An alias counts with all that it stands for, so nested aliases cannot exhaust the memory. */
 const MAX_VALUES = 500_000;
 
-/**
- * A mistake in a file. It has the code of the client's errors for wrong arguments.
- *
- * @param at `FILE:LINE`
- */
-export const mistake = (at: string, problem: string): Error =>
-  Object.assign(new Error(`${at}: ${problem}`), { code: 'INVALID_ARGUMENT' });
+/** A mistake in a file. It has the code of the client's errors for wrong arguments. */
+export class Mistake extends Error {
+  readonly code = 'INVALID_ARGUMENT';
+  /** `FILE:LINE` */
+  readonly at: string;
+  readonly column: number;
+  /** It may quote the file. */
+  readonly problem: string;
+
+  constructor(at: string, problem: string, column = 1) {
+    super(`${at}: ${problem}`);
+    this.at = at;
+    this.column = column;
+    this.problem = problem;
+  }
+}
+
+/** @param at `FILE:LINE` */
+export const mistake = (at: string, problem: string): Error => new Mistake(at, problem);
+
+interface Place {
+  /** `FILE:LINE` */
+  readonly at: string;
+  readonly column: number;
+}
 
 type Content = string | null | readonly Value[] | ReadonlyMap<string, Value>;
 
@@ -37,16 +56,21 @@ export class Value {
   /** The key under which it stands. */
   readonly name: string;
   readonly at: string;
+  readonly column: number;
   readonly content: Content;
+  /** A scalar as it is written, if it has no quotes. */
+  readonly plain: string | undefined;
 
-  constructor(name: string, at: string, content: Content) {
+  constructor(name: string, { at, column }: Place, content: Content, plain?: string) {
     this.name = name;
     this.at = at;
+    this.column = column;
     this.content = content;
+    this.plain = plain;
   }
 
   fail(problem: string): never {
-    throw mistake(this.at, problem);
+    throw new Mistake(this.at, problem, this.column);
   }
 
   text(): string {
@@ -113,6 +137,9 @@ export class Value {
 
 const shown = (text: string): string => JSON.stringify(text.slice(0, 100));
 
+/** YAML ends a line at a lone carriage return, too. The library would let a comment run on. */
+const withLineFeeds = (text: string): string => text.replace(/\r\n?/g, '\n');
+
 function decode(path: string, bytes: Uint8Array): string {
   if (bytes.length > MAX_FILE_BYTES)
     throw mistake(path, 'the file is larger than 4 MiB; split it by prefix');
@@ -125,6 +152,7 @@ function decode(path: string, bytes: Uint8Array): string {
 }
 
 const TOO_DEEP = `the file is nested more than ${MAX_DEPTH} levels deep`;
+const TOO_MANY = `the file has more than ${MAX_VALUES} values, counting those of aliases`;
 const PROBLEMS: Readonly<Record<string, string>> = {
   MULTIPLE_DOCS: 'a second document begins here; a file has only one',
   BAD_ALIAS: 'put a text that begins with * in quotes',
@@ -138,12 +166,31 @@ const PASTED = [
   [/^ *\/\//m, '//; begin a comment with #'],
 ] as const;
 
-/** Parses a YAML or JSON file, with anchors and merge keys. */
-export function parseYaml(path: string, bytes: Uint8Array): Value {
+/** Each of these begins or separates a value. */
+const INDICATORS = [',', '-', ':', '[', '{'];
+
+/** Parsing takes ten times as long as this look at the tokens. */
+function hasTooManyValues(text: string): boolean {
+  if (text.length <= MAX_VALUES) return false;
+  const counts = INDICATORS.map(() => 0);
+  for (const token of new Lexer().lex(text)) {
+    const at = INDICATORS.indexOf(token);
+    if (at >= 0 && ++counts[at]! > MAX_VALUES) return true;
+  }
+  return false;
+}
+
+/**
+ * Parses a YAML or JSON file, with anchors and merge keys. All files of Varve go through it.
+ *
+ * @throws Mistake
+ */
+export function parseYaml(path: string, source: Uint8Array | string): Value {
   const lineCounter = new LineCounter();
   // The library's search for repeated keys, and for the anchor of an alias, takes quadratic time.
   const options = { lineCounter, prettyErrors: false, schema: 'failsafe', uniqueKeys: false };
-  const text = decode(path, bytes);
+  const text = typeof source === 'string' ? withLineFeeds(source) : decode(path, source);
+  if (hasTooManyValues(text)) throw mistake(path, TOO_MANY);
   let document: Document.Parsed;
   try {
     document = parseDocument(text, options);
@@ -152,32 +199,36 @@ export function parseYaml(path: string, bytes: Uint8Array): Value {
     if (!(error instanceof RangeError)) throw error;
     throw mistake(`${path}:${lineCounter.lineStarts.length}`, TOO_DEEP);
   }
-  const lineAt = (position: number): string => `${path}:${lineCounter.linePos(position).line}`;
+  const placeAt = (position: number): Place => {
+    const { line, col: column } = lineCounter.linePos(position);
+    return { at: `${path}:${line}`, column };
+  };
+  const wrongAt = ({ at, column }: Place, problem: string) => new Mistake(at, problem, column);
   const error = document.errors[0] ?? document.warnings[0];
   if (error !== undefined) {
     const [pattern, advice] = PASTED.find(([each]) => each.test(text)) ?? [];
-    const hint = pattern ? `. ${lineAt(text.search(pattern))} has ${advice}` : '';
-    throw mistake(lineAt(error.pos[0]), (PROBLEMS[error.code] ?? error.message) + hint);
+    const hint = pattern ? `. ${placeAt(text.search(pattern)).at} has ${advice}` : '';
+    throw wrongAt(placeAt(error.pos[0]), (PROBLEMS[error.code] ?? error.message) + hint);
   }
   const anchors = new Map<string, { readonly content: Content; readonly size: number }>();
   let count = 0;
 
-  function convert(name: string, at: string, node: ParsedNode | null, depth: number): Value {
-    if (depth > MAX_DEPTH) throw mistake(at, TOO_DEEP);
+  function convert(name: string, place: Place, node: ParsedNode | null, depth: number): Value {
+    if (depth > MAX_DEPTH) throw wrongAt(place, TOO_DEEP);
     const before = count++;
-    const content = node && contentOf(name, at, node, depth + 1);
-    if (count > MAX_VALUES)
-      throw mistake(at, `the file has more than ${MAX_VALUES} values, counting those of aliases`);
+    const content = node && contentOf(name, place, node, depth + 1);
+    if (count > MAX_VALUES) throw wrongAt(place, TOO_MANY);
     if (node?.anchor) anchors.set(node.anchor, { content, size: count - before });
-    return new Value(name, at, content);
+    const plain = isScalar(node) && node.type === 'PLAIN' ? node.source : undefined;
+    return new Value(name, place, content, plain);
   }
 
-  function contentOf(name: string, at: string, node: ParsedNode, depth: number): Content {
+  function contentOf(name: string, place: Place, node: ParsedNode, depth: number): Content {
     if (isAlias(node)) {
       const target = anchors.get(node.source);
       if (target === undefined)
-        throw mistake(
-          at,
+        throw wrongAt(
+          place,
           `no anchor ${shown(node.source)} ends before this line; ${PROBLEMS['BAD_ALIAS']}`,
         );
       count += target.size;
@@ -187,16 +238,16 @@ export function parseYaml(path: string, bytes: Uint8Array): Value {
       return node.type === 'PLAIN' && /^(|~|null)$/.test(node.source) ? null : node.source;
     if (isSeq(node))
       return node.items.map((item) =>
-        convert(`an item of ${name}`, lineAt(item.range[0]), item, depth),
+        convert(`an item of ${name}`, placeAt(item.range[0]), item, depth),
       );
     const own = new Map<string, Value>();
     for (const { key, value } of node.items) {
-      const line = key === null ? at : lineAt(key.range[0]);
-      if (!isScalar(key)) throw mistake(line, 'a key must be a plain text');
+      const ofKey = key === null ? place : placeAt(key.range[0]);
+      if (!isScalar(key)) throw wrongAt(ofKey, 'a key must be a plain text');
       const earlier = own.get(key.source);
       if (earlier !== undefined)
-        throw mistake(line, `${shown(key.source)} is already at ${earlier.at}`);
-      own.set(key.source, convert(key.source, line, value, depth));
+        throw wrongAt(ofKey, `${shown(key.source)} is already at ${earlier.at}`);
+      own.set(key.source, convert(key.source, ofKey, value, depth));
     }
     const merged = own.get('<<');
     if (merged === undefined) return own;
@@ -206,16 +257,20 @@ export function parseYaml(path: string, bytes: Uint8Array): Value {
     return own;
   }
 
-  return convert('the file', `${path}:1`, document.contents, 0);
+  return convert('the file', { at: `${path}:1`, column: 1 }, document.contents, 0);
 }
 
-/** Writes each list of scalars on one line. */
+/** Writes each list of scalars on one line, and what a terminal would obey as escapes. */
 export function formatYaml(json: object): string {
   const document = new Document(json, { aliasDuplicateObjects: false });
   visit(document, {
     Seq(_, list) {
       list.flow = list.items.every(isScalar);
     },
+    Scalar(_, scalar) {
+      if (printable(`${scalar.value}`) !== `${scalar.value}`) scalar.type = 'QUOTE_DOUBLE';
+    },
   });
-  return document.toString({ flowCollectionPadding: false, lineWidth: 0 });
+  const style = { flowCollectionPadding: false, lineWidth: 0, doubleQuotedAsJSON: true };
+  return document.toString(style).split('\n').map(printable).join('\n');
 }

@@ -38,7 +38,7 @@ export async function readCredentials(
         : given;
     return checked(
       fields ?? {},
-      `${path} must have "username: NAME" and "password: PASSWORD", in quotes if they look like numbers, or else a token`,
+      `${path} must have "username: NAME" and "password: PASSWORD", or else a token`,
     );
   };
   const auth = await read();

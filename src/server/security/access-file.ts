@@ -39,11 +39,7 @@ export async function readAccessFile(path: string, files: FileSystem): Promise<C
   const read = async (file: string): Promise<string> =>
     new TextDecoder().decode(await files.readFile(file));
   try {
-    const given = (await readYaml(
-      accessSettings.file.key,
-      path,
-      await read(path),
-    )) as FirstAccess | null;
+    const given = withTypes(await readYaml(accessSettings.file.key, path, await read(path)));
     const users: Record<string, unknown> = isMap(given?.users) ? given.users : {};
     for (const [name, user] of Object.entries(users)) {
       if (!isMap(user) || typeof user['passwordFile'] !== 'string') continue;
@@ -58,6 +54,17 @@ export async function readAccessFile(path: string, files: FileSystem): Promise<C
       ? new SettingError(accessSettings.file.key, error.message)
       : error;
   }
+}
+
+/** Every scalar of a file is a text, so that `00123` can be a name or a password. */
+function withTypes(given: unknown): FirstAccess | null {
+  if (!isMap(given)) return given as null;
+  const { revision, grants } = given;
+  if (typeof revision === 'string') given['revision'] = Number(revision);
+  for (const grant of Array.isArray(grants) ? grants.filter(isMap) : [])
+    for (const flag of ['admin', 'cluster', 'deny'])
+      if (/^(true|false)$/i.test(`${grant[flag]}`)) grant[flag] = /true/i.test(`${grant[flag]}`);
+  return given;
 }
 
 /** @throws the result of `invalid` */
@@ -83,7 +90,7 @@ export function checkFirstAccess(
       );
     if (typeof password !== 'string' || password === '')
       throw invalid(
-        `user ${JSON.stringify(name)} needs a password right behind its name, in quotes if it looks like a number; access.file also takes { passwordFile: PATH }`,
+        `user ${JSON.stringify(name)} needs a password right behind its name; access.file also takes { passwordFile: PATH }`,
       );
   });
   if (!Array.isArray(grants)) throw invalid('grants must be a list');

@@ -44,6 +44,13 @@ test('JSON is read too, also with tabs', async () => {
   });
 });
 
+test('aliases work, and every reader keeps a number as it is written', async () => {
+  const text = 'a: &x { b: 00123 }\nc: *x\n007: 1e3';
+  expect(await read(text)).toEqual({ 'a.b': '00123', 'c.b': '00123', '007': '1e3' });
+  const [a, c] = [{ b: '00123' }, { b: '00123' }];
+  expect(await readYaml('access.file', 'access.yaml', text)).toEqual({ a, c, '007': '1e3' });
+});
+
 test('a file without settings is fine', async () => {
   expect(await read('')).toEqual({});
   expect(await read('# nothing yet\n')).toEqual({});
@@ -57,16 +64,16 @@ test('every value knows its line and column', async () => {
 
 test.each([
   ['a: [1, 2', /^varve.yaml:1:9: file: /],
-  ['a: 1\na: 2', /^varve.yaml:2:1: a: stands already at varve.yaml:1:1$/],
+  ['a: 1\na: 2', /^varve.yaml:2:1: file: "a" is already at varve.yaml:1$/],
   ['a.b: 1\na:\n  b: 2', /^varve.yaml:3:3: a.b: stands already at varve.yaml:1:1$/],
   ['a:\n', /^varve.yaml:1:1: a: has no value/],
   ['a: null', /^varve.yaml:1:1: a: has no value/],
   ['- 1', /^varve.yaml:1:1: file: has no settings/],
   ['hello', /^varve.yaml:1:1: file: has no settings/],
-  ['a: &x {b: 1}\nc: *x', /^varve.yaml:2:1: c: has a value that is not a text/],
+  ['a: *x', /^varve.yaml:1:1: file: no anchor "x"/],
   ['a: [[1]]', /^varve.yaml:1:1: a: has an item/],
   ['a: ["x,y"]', /^varve.yaml:1:1: a: has an item/],
-  ['? {a: 1}\n: 2', /^varve.yaml:1:3: file: has a key that is not a plain text/],
+  ['? {a: 1}\n: 2', /^varve.yaml:1:3: file: a key must be a plain text/],
   ['a: 1\n---\nb: 2', /^varve.yaml:2:1: file: /],
   ['a: !secret 1', /^varve.yaml:1:4: file: /],
 ])('%j is refused with file, line and column', async (text, message) => {

@@ -40,6 +40,16 @@ test('a file has users, with their passwords or the files of those, and grants',
   });
 });
 
+test('a name or a password may look like a number', async () => {
+  const text =
+    'revision: 2\nusers: { 00123: 0042 }\ngrants: [{ user: 00123, group: g, deny: true }]';
+  expect(await read(text)).toMatchObject({
+    revision: 2,
+    users: [['00123', '0042']],
+    acls: [{ principal: 'User:00123', permission: 'deny' }],
+  });
+});
+
 test.each([
   ['hunter2', 'may have only'],
   ['hunter2: x', 'may have only'],
@@ -47,7 +57,6 @@ test.each([
   ['users: [hunter2]', 'users must map'],
   ['users:\n  ann:hunter2', 'users must map'],
   ['users: { ann:hunter2 }', 'user number 1'],
-  ['users: { ann: 1234 }', 'in quotes'],
   ['users: { ann: "" }', 'needs a password'],
   ['users: { ann: { password: hunter2 } }', 'needs a password'],
   ['users: { ann: { passwordFile: nowhere } }', 'ENOENT'],
@@ -60,8 +69,8 @@ test.each([
   ['grants: [null]', 'needs a user'],
   ['grants: [{ user: ann }]', 'names no right'],
   ['grants: [{ user: ann, admin: true, denied: true }]', 'no field "denied"'],
-  ['grants: [{ user: ann, admin: "false" }]', 'true or false'],
-  ['grants: [{ user: ann, consumer: 5 }]', 'a text or a list'],
+  ['grants: [{ user: ann, admin: no }]', 'true or false'],
+  ['grants: [{ user: ann, consumer: {} }]', 'a text or a list'],
   ['grants: [{ user: ann, topic: t }]', 'needs an operation'],
   ['grants: [{ user: ann, consumer: t, operation: Write }]', 'two grants'],
   ['grants: [{ user: ann, topic: t, operation: Fly }]', 'no operation "Fly"'],

@@ -1,4 +1,5 @@
 import { mistake } from '../config/yaml-value.ts';
+import { doubtAbout, doubtAboutName } from '../controller/access/acl-doubts.ts';
 import { type Acl, aclText, EVERY_USER } from '../model/acl.ts';
 import { aclKey, type ClusterState, type Declarations, type Scope } from './resources.ts';
 import type { Step } from './steps.ts';
@@ -18,8 +19,12 @@ export function planAcls({ acls }: Declarations, state: ClusterState, pruned: Sc
   const wanted = new Map(acls.map((each) => [aclKey(each.acl), each]));
   const existing = new Set(state.acls.map(aclKey));
   const steps: AclStep[] = [];
-  const notes: string[] = [];
+  const notes = new Set<string>();
   for (const [key, { at, acl }] of wanted) {
+    const doubt = doubtAbout(acl);
+    // A new denial that denies nothing is a warning of its step.
+    const isWarned = !existing.has(key) && acl.permission === 'deny' && doubtAboutName(acl);
+    if (doubt !== undefined && !isWarned) notes.add(`${at}: ${doubt}`);
     if (existing.has(key)) continue;
     if (acl.permission === 'deny' && acl.principal === state.caller)
       throw mistake(
@@ -31,10 +36,10 @@ export function planAcls({ acls }: Declarations, state: ClusterState, pruned: Sc
   for (const acl of state.acls) {
     if (!pruned.acl(acl) || wanted.has(aclKey(acl))) continue;
     if (acl.permission === 'allow' && [state.caller, EVERY_USER].includes(acl.principal))
-      notes.push(`an ACL stays, as it is one of your own rights: ${aclText(acl)}`);
+      notes.add(`an ACL stays, as it is one of your own rights: ${aclText(acl)}`);
     else steps.push({ action: 'delete-acl', name: acl.name, acl });
   }
-  return { ...inOrder(steps), notes };
+  return { ...inOrder(steps), notes: [...notes] };
 }
 
 export function aclsAfter(steps: readonly Step[], before: readonly Acl[]): Acl[] {

@@ -1,12 +1,18 @@
 import { mistake } from '../config/yaml-value.ts';
-import { DEDUPLICATION_WINDOW, deduplicationWindowOf } from '../model/deduplication.ts';
+import {
+  DEDUPLICATION_WINDOW,
+  deduplicationDefaults,
+  deduplicationWindowOf,
+} from '../model/deduplication.ts';
 import { INHERITED_SETTINGS, snapshotTableOf } from '../model/snapshot-table.ts';
 import { isSafeguard } from '../model/topic-kinds.ts';
+import { inOrder, type TopicStep } from '../operations/topic-plan.ts';
 import {
   type ClusterState,
   type DeclaredTopic,
   type ExistingTopic,
   inheritedFrom,
+  withKeyIndex,
 } from './resources.ts';
 import type { Step } from './steps.ts';
 
@@ -54,7 +60,11 @@ export const NEW_DEAD_LETTERS: Compared = {
 
 export function planTopic(topic: DeclaredTopic, existing: Compared | undefined): Step[] {
   const { at, name, type, replicationFactor } = topic;
-  if (existing === undefined) return [{ action: 'create-topic', at, name, topic }];
+  if (existing === undefined) {
+    const set = Object.fromEntries(withKeyIndex(type, topic.configs));
+    const { partitionCount } = topic;
+    return [{ action: 'create-topic', at, name, type, partitionCount, replicationFactor, set }];
+  }
   const { configs, partitionCount: count, replicationFactors } = existing;
   const { partitionCount = count } = topic;
   if (existing.type !== type)
@@ -78,10 +88,12 @@ export function planTopic(topic: DeclaredTopic, existing: Compared | undefined):
   const set = [...topic.configs].filter(
     ([key, value]) => before.get(key) !== value && !(existing.isClosed && key === 'allowed.writes'),
   );
+  // A restore stores what a window implies as the topic's own settings.
+  const ofWindow = deduplicationDefaults(topic.configs);
   const unset = [...configs].flatMap(([key, value]) =>
-    topic.configs.has(key) || isSafeguard(key, value) ? [] : key,
+    topic.configs.has(key) || isSafeguard(key, value) || ofWindow.get(key) === value ? [] : key,
   );
-  const steps: Step[] = [];
+  const steps: Extract<Step, TopicStep>[] = [];
   if (set.length + unset.length > 0)
     steps.push({
       action: 'configure-topic',
@@ -93,8 +105,6 @@ export function planTopic(topic: DeclaredTopic, existing: Compared | undefined):
     });
   if (partitionCount > count)
     steps.push({ action: 'add-partitions', at, name, from: `${count}`, to: partitionCount });
-  // The partitions cannot be added once the window is set.
-  if (deduplicationWindowOf(topic.configs) > 0) steps.reverse();
   if (replicationFactor !== undefined && `${replicationFactors}` !== `${replicationFactor}`)
     steps.push({
       action: 'change-replicas',
@@ -103,5 +113,5 @@ export function planTopic(topic: DeclaredTopic, existing: Compared | undefined):
       from: replicationFactors.join('/') || 'default',
       to: replicationFactor,
     });
-  return steps;
+  return inOrder(steps);
 }

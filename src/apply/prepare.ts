@@ -2,23 +2,14 @@ import { describesAll } from '../client/admin/describes-all.ts';
 import type { QueueSettings } from '../client/api/admin-queues.ts';
 import { VarveError } from '../client/errors.ts';
 import { endOfHoldText } from '../client/warnings.ts';
-import { aclText, EVERY_USER } from '../model/acl.ts';
+import { doubtAboutName } from '../controller/access/acl-doubts.ts';
+import { type Acl, aclText, EVERY_USER } from '../model/acl.ts';
 import { nameList } from '../model/name-list.ts';
 import { counted } from '../model/quantities.ts';
-import {
-  type Asking,
-  compressionImpacts,
-  deletionImpacts,
-  moveImpacts,
-  queueDeletionImpacts,
-  topicSettingImpacts,
-} from '../operations/assess-impact.ts';
+import { type Asking, deletionImpacts, queueDeletionImpacts } from '../operations/assess-impact.ts';
 import type { Impact } from '../operations/impact.ts';
-import {
-  impactsOfAddingPartitions,
-  impactsOfAlteringQueue,
-  impactsOfLiftingLimits,
-} from '../operations/queue-impact.ts';
+import { impactsOfAlteringQueue, impactsOfLiftingLimits } from '../operations/queue-settings.ts';
+import { adviceOn, planTopicSteps, succeeded, type TopicStep } from '../operations/topic-plan.ts';
 import { checkRights } from './check-rights.ts';
 import { ignoringDone } from './concurrent-runs.ts';
 import { lockedOutWorkers } from './locked-out-workers.ts';
@@ -27,14 +18,14 @@ import { movedJobs } from './moved-jobs.ts';
 import { type Plan, planChanges } from './plan.ts';
 import { ifSupported, readCluster } from './read-cluster.ts';
 import { type ClusterState, type Declarations, runningCopyOf } from './resources.ts';
-import { overrides, send, succeeded, withLine } from './run-step.ts';
-import { addedTopics, type QueueChange, removedTopics, type Step } from './steps.ts';
+import { overrides, send, withLine } from './run-step.ts';
+import { addedTopics, isOfTopic, type QueueChange, removedTopics, type Step } from './steps.ts';
 
 export interface PreparedPlan extends Plan {
   /** What the steps would delete or weaken. */
   readonly warnings: readonly string[];
-  /** Makes one change. If it fails, the next run plans it again. */
-  run(step: Step): Promise<unknown>;
+  /** Makes one change, and returns notes on it. If it fails, the next run plans it again. */
+  run(step: Step): Promise<string[]>;
 }
 
 /** Plans, lets the cluster validate the steps, and assesses their impact. It changes nothing. */
@@ -60,8 +51,12 @@ export async function prepare(
     warnings.push(...(await check(asking, plan)));
   return {
     ...plan,
-    warnings,
-    run: (step) => attempt(step, send(asking.admin, step, callOf(asking))),
+    warnings: [...new Set(warnings)],
+    async run(step) {
+      await attempt(step, send(asking.admin, step, callOf(asking)));
+      if (step.action !== 'create-topic') return [];
+      return textsOf(await adviceOn(asking, step.name, step.set));
+    },
   };
 }
 
@@ -69,36 +64,15 @@ const callOf = ({ signal }: Asking) => ({ ...(signal && { signal }) });
 const textsOf = (impacts: readonly Impact[]): string[] => impacts.map(({ text }) => text);
 
 async function assess(asking: Asking, step: Step, state: ClusterState): Promise<string[]> {
-  const { topics, queues } = state;
-  const { admin } = asking;
+  const { topics } = state;
   const { name } = step;
-  const validating = { ...callOf(asking), validateOnly: true };
-  const validate = () => send(admin, step, validating);
-  /** For a dead-letter topic that its queue has yet to create. */
-  const validateAsNew = (spec: object) =>
-    admin.createTopic({ name, ...spec }, validating).then(() => []);
+  if (isOfTopic(step)) {
+    // A dead-letter topic that its queue has yet to create can only be validated as a new one.
+    const isNew = step.action !== 'create-topic' && !topics.has(name);
+    const { impacts } = await planTopicSteps(asking, [isNew ? asCreation(step) : step]);
+    return isNew ? [] : textsOf(impacts);
+  }
   switch (step.action) {
-    case 'create-topic':
-      await validate();
-      return textsOf(
-        await compressionImpacts(asking, name, Object.fromEntries(step.topic.configs)),
-      );
-    case 'configure-topic':
-      if (!topics.has(name)) return await validateAsNew({ configs: step.set });
-      await validate();
-      return textsOf(await topicSettingImpacts(asking, name, step));
-    case 'add-partitions':
-      if (!topics.has(name)) return await validateAsNew({ partitionCount: step.to });
-      await validate();
-      return textsOf(impactsOfAddingPartitions(name, [...queues.values()]));
-    case 'change-replicas': {
-      if (!topics.has(name)) return await validateAsNew({ replicationFactor: step.to });
-      const moves = await admin.reassignPartitions(
-        { topics: [{ topic: name, replicationFactor: step.to }] },
-        validating,
-      );
-      return textsOf(await moveImpacts(asking, succeeded(moves)));
-    }
     case 'delete-topic':
       return [
         ...textsOf(await deletionImpacts(asking, [name], false)),
@@ -109,7 +83,7 @@ async function assess(asking: Asking, step: Step, state: ClusterState): Promise<
         step.spec.topics.every((topic) => topics.has(topic)) &&
         !topics.has(step.after.deadLetters)
       )
-        await validate();
+        await send(asking.admin, step, { ...callOf(asking), validateOnly: true });
       return step.spec.from === undefined ? await oldRecords(asking, step.after, state) : [];
     case 'change-queue':
       return [
@@ -123,15 +97,29 @@ async function assess(asking: Asking, step: Step, state: ClusterState): Promise<
         `deleting queue ${name} ends its workers, and a queue that replaces it may run the finished jobs again`,
       ];
     case 'create-acl':
-      return step.acl.permission === 'deny' && step.acl.principal === EVERY_USER
-        ? [`this denial also applies to you, unless you are a super user: ${aclText(step.acl)}`]
-        : [];
+      return step.acl.permission === 'deny' ? warningsOfDenial(step.acl, step.at) : [];
     case 'delete-acl':
       return step.acl.permission === 'deny' ? [`this lifts a denial: ${aclText(step.acl)}`] : [];
     case 'set-quota':
     case 'delete-quota':
       return [];
   }
+}
+
+const asCreation = (step: TopicStep): TopicStep => ({
+  action: 'create-topic',
+  name: step.name,
+  set: 'set' in step ? step.set : {},
+  partitionCount: step.action === 'add-partitions' ? step.to : undefined,
+  replicationFactor: step.action === 'change-replicas' ? step.to : undefined,
+});
+
+function warningsOfDenial(acl: Acl, at?: string): string[] {
+  const doubt = doubtAboutName(acl);
+  if (doubt !== undefined) return [`${at}: this denial misses what it was meant for: ${doubt}`];
+  return acl.principal === EVERY_USER
+    ? [`this denial also applies to you, unless you are a super user: ${aclText(acl)}`]
+    : [];
 }
 
 async function assessQueue(
@@ -252,9 +240,7 @@ async function addedCopies(
 
 /** A deploy must not hide that somebody has deleted a store or a table by mistake. */
 async function lostHistories(asking: Asking, { steps }: Plan): Promise<string[]> {
-  const created = steps.filter(
-    (step) => step.action === 'create-topic' && step.topic.type !== 'topic',
-  );
+  const created = steps.filter((step) => step.action === 'create-topic' && step.type !== 'topic');
   if (created.length === 0) return [];
   const deleted = (await ifSupported(asking.admin.listDeletedTopics(callOf(asking)))) ?? [];
   return created

@@ -153,22 +153,31 @@ function rateOf(value: Value) {
 
 function queueOf(value: Value): DeclaredQueue {
   const { name, at } = value;
-  const fields = value.fields({
+  const { perKey, ...fields } = value.fields({
     topics: (each) => each.texts().map((topic) => topicName(each, topic)),
     from: (each) => each.oneOf('earliest', 'latest'),
     order: (each) => each.oneOf('key', 'none'),
     filter: (each) => each.fields({ key: texts, headers: (headers) => headers.record(texts) }),
     attempts: count,
     backoff: (each) => each.fields({ firstMs: duration, maxMs: duration }),
-    deadLetters: (each) => topicName(each, each.text()),
+    deadLetters: (each) =>
+      /^(true|false)$/i.test(each.plain ?? '')
+        ? each.fail(
+            'deadLetters is the name of a topic, and cannot be turned off; leave it out, or put the name in quotes',
+          )
+        : topicName(each, each.text()),
     lockMs: duration,
     holdRetention: flag,
     rate: rateOf,
     concurrency: count,
-    perKey: (each) => each.fields({ concurrency: count, rate: rateOf }),
+    // Like a topic, it may have an empty entry. But `null` says that there is none.
+    perKey: (each) =>
+      each.content === null && each.plain
+        ? undefined
+        : each.fields({ concurrency: count, rate: rateOf }),
     priorities: (each) => each.record((priority) => priority.number(0)),
   });
-  const spec = { topics: [], ...fields };
+  const spec = { topics: [], ...fields, ...(perKey && { perKey }) };
   atLine(value, () => {
     checkQueueName(name);
     checkTopicCount(name, spec.topics);

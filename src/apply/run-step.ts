@@ -1,10 +1,11 @@
 import type { Admin } from '../client/api/admin.ts';
 import type { QueueChanges } from '../client/api/admin-queues.ts';
-import type { CallOptions, Outcome, ValidateOption } from '../client/api/calls.ts';
+import type { CallOptions, ValidateOption } from '../client/api/calls.ts';
 import { errorText } from '../client/error-text.ts';
 import { VarveError } from '../client/errors.ts';
 import { grantOf } from '../model/grants.ts';
-import { RATES, withKeyIndex } from './resources.ts';
+import { sendTopicStep } from '../operations/topic-plan.ts';
+import { RATES } from './resources.ts';
 import {
   addedTopics,
   differences,
@@ -22,11 +23,6 @@ export const withLine = <T>(step: Step, work: Promise<T>): Promise<T> =>
     throw new VarveError(cause.code, message, { retriable: cause.retriable });
   });
 
-export function succeeded<T>(outcomes: readonly Outcome<T>[]): readonly Outcome<T>[] {
-  for (const { error } of outcomes) if (error !== undefined) throw error;
-  return outcomes;
-}
-
 /** @param call only the creations and changes of topics, and new queues, take `validateOnly` */
 export async function send(
   admin: Admin,
@@ -37,24 +33,11 @@ export async function send(
   // The plan has warned of the holds that end.
   const quietly = { ...call, onHoldsEnd: () => {} };
   switch (step.action) {
-    case 'create-topic': {
-      const { type, partitionCount = 0, replicationFactor = 0 } = step.topic;
-      const configs = Object.fromEntries(withKeyIndex(type, step.topic.configs));
-      return await admin.createTopic({ name, partitionCount, replicationFactor, configs }, call);
-    }
+    case 'create-topic':
     case 'configure-topic':
-      return succeeded(
-        await admin.alterConfigs([{ name, set: step.set, unset: step.unset }], call),
-      );
     case 'add-partitions':
-      return succeeded(await admin.createPartitions([{ name, totalCount: step.to }], call));
     case 'change-replicas':
-      return succeeded(
-        await admin.reassignPartitions(
-          { topics: [{ topic: name, replicationFactor: step.to }] },
-          call,
-        ),
-      );
+      return await sendTopicStep(admin, step, call);
     case 'delete-topic':
       return await admin.deleteTopic(name, call);
     case 'create-queue':

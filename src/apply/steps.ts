@@ -2,22 +2,16 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Quota } from '../client/api/admin-access.ts';
 import type { QueueSettings, QueueSpec } from '../client/api/admin-queues.ts';
 import { type Acl, aclText } from '../model/acl.ts';
-import { type Configs, type DeclaredTopic, quotaName, RATES, type TopicType } from './resources.ts';
+import type { TopicStep } from '../operations/topic-plan.ts';
+import { type Configs, quotaName, RATES, resolveQueue, type TopicType } from './resources.ts';
+
+type TopicStepOf<Action> = Extract<TopicStep, { action: Action }>;
 
 /** One change of the cluster. `at` is the line that asks for it; a removal has none. */
 export type Step = { readonly name: string; readonly at?: string } & (
-  | { readonly action: 'create-topic'; readonly topic: DeclaredTopic }
-  | {
-      readonly action: 'configure-topic';
-      readonly before: Configs;
-      readonly set: Readonly<Record<string, string>>;
-      readonly unset: readonly string[];
-    }
-  | {
-      readonly action: 'add-partitions' | 'change-replicas';
-      readonly from: string;
-      readonly to: number;
-    }
+  | (TopicStepOf<'create-topic'> & { readonly type: TopicType })
+  | (TopicStepOf<'configure-topic'> & { readonly before: Configs })
+  | (TopicStepOf<'add-partitions' | 'change-replicas'> & { readonly from: string })
   | { readonly action: 'delete-topic'; readonly type: TopicType }
   | { readonly action: 'create-queue'; readonly spec: QueueSpec; readonly after: QueueSettings }
   | {
@@ -35,6 +29,9 @@ export type Step = { readonly name: string; readonly at?: string } & (
     }
 );
 
+export const isOfTopic = (step: Step): step is Extract<Step, TopicStep> =>
+  ['create-topic', 'configure-topic', 'add-partitions', 'change-replicas'].includes(step.action);
+
 export type QueueChange = Extract<Step, { action: 'change-queue' }>;
 
 /** The names of the settings in which two versions of a queue differ. */
@@ -49,14 +46,37 @@ export const addedTopics = ({ before, after }: QueueChange): string[] =>
 export const removedTopics = ({ before, after }: QueueChange): string[] =>
   before.topics.filter((topic) => !after.topics.includes(topic));
 
+const textOf = (value: unknown): string =>
+  typeof value === 'string' ? value : JSON.stringify(value);
+
 const arrow = (key: string, from: unknown, to: unknown, absent = 'none'): string =>
-  `${key} ${[from ?? absent, to ?? absent].map((each) => (typeof each === 'string' ? each : JSON.stringify(each))).join(' -> ')}`;
+  `${key} ${[from ?? absent, to ?? absent].map(textOf).join(' -> ')}`;
+
+/** The line of the plan. A new topic or queue shows its settings, so that a wrong unit can be seen. */
+export function planText(step: Step): string {
+  const shown = Object.entries(settingsOfNew(step)).filter(([, value]) => value !== undefined);
+  const texts = shown.map(([key, value]) => `${key} ${textOf(value)}`);
+  return texts.length === 0 ? stepText(step) : `${stepText(step)}: ${texts.join(', ')}`;
+}
+
+function settingsOfNew(step: Step): object {
+  if (step.action === 'create-topic') {
+    const { partitionCount, replicationFactor, type, set } = step;
+    const keyIndex = type === 'topic' ? set['key.index'] : undefined;
+    return { partitionCount, replicationFactor, ...set, 'key.index': keyIndex };
+  }
+  if (step.action !== 'create-queue') return {};
+  const { name, after, spec } = step;
+  const chosen = differences(resolveQueue(name, { topics: after.topics }), after);
+  const own = Object.fromEntries(chosen.map((key) => [key, after[key]]));
+  return { topics: after.topics, from: spec.from, ...own };
+}
 
 export function stepText(step: Step): string {
   const { name } = step;
   switch (step.action) {
     case 'create-topic':
-      return `create ${step.topic.type} ${name}`;
+      return `create ${step.type} ${name}`;
     case 'configure-topic': {
       const keys = [...Object.keys(step.set), ...step.unset];
       const changes = keys.map((key) => arrow(key, step.before.get(key), step.set[key], 'default'));

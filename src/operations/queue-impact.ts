@@ -1,8 +1,6 @@
-import { filterOf } from '../client/admin/queue-spec.ts';
 import type { QueueSettings } from '../client/api/admin-queues.ts';
 import { redriveTopicOf } from '../metadata/queues.ts';
 import { counted } from '../model/quantities.ts';
-import { covers } from '../model/queue-filter.ts';
 import type { Impact } from './impact.ts';
 
 // What an operator loses by steering a queue.
@@ -23,12 +21,6 @@ export const impactOfDeletingDeadLetters = ({ name, deadLetters }: QueueSettings
   text: `${deadLetters} has the dead letters of queue ${name}, each of which may be the only copy of its job. Without the topic, jobs that fail for good stay unfinished`,
   deletes: true,
 });
-
-/** A declaration lifts a limit by leaving it out, which may be a slip. */
-export const impactsOfLiftingLimits = (before: QueueSettings, after: QueueSettings): Impact[] =>
-  (['rate', 'concurrency'] as const)
-    .filter((limit) => before[limit] !== null && after[limit] === null)
-    .map((limit) => ({ text: `its ${limit} will no longer be limited`, deletes: false }));
 
 export const impactsOfAddingPartitions = (
   topic: string,
@@ -58,18 +50,4 @@ export function impactsOfDiscard(queue: string, count: number): Impact[] {
   if (count === 0) return [];
   const text = `this discards ${counted(count, 'dead letter')} of queue ${queue} for good. A letter may be the only copy of its job`;
   return [{ text, deletes: true }];
-}
-
-export function impactsOfAlteringQueue(before: QueueSettings, after: QueueSettings): Impact[] {
-  const impacts: Impact[] = [];
-  const add = (text: string, deletes: boolean) => impacts.push({ text, deletes });
-  if (before.holdRetention && !after.holdRetention)
-    add(`retention will delete the records of ${after.name} before their jobs are finished`, true);
-  if (!covers(filterOf(after.filter), filterOf(before.filter)))
-    add('the queue passes over waiting records that the new filter leaves out, for good', true);
-  if (before.order === 'key' && after.order !== 'key')
-    add('jobs of one key may then run at the same time, and in any order', false);
-  if (before.deadLetters !== after.deadLetters)
-    add(`the dead letters in ${before.deadLetters} stay there, and no redrive reaches them`, false);
-  return impacts;
 }

@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import type { AccessQuestion, Acl, Grant } from '../../client/main.ts';
-import { checkTopicName } from '../../controller/topics/topic-name.ts';
-import { OPERATIONS_ON, WILDCARD } from '../../model/acl.ts';
+import { doubtAbout } from '../../controller/access/acl-doubts.ts';
 import { aclsOf } from '../../model/grants.ts';
 import { printable } from '../../model/printable.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
@@ -175,21 +174,3 @@ const table = (acls: readonly Acl[]): string =>
       host,
     ]),
   );
-
-/**
- * Why an ACL will match nothing, or not what was meant. Kafka takes such ACLs, so the broker does,
- * too.
- */
-function doubtAbout({ operation, resource, name, pattern }: Acl): string | undefined {
-  const known = OPERATIONS_ON[resource];
-  if (operation !== 'All' && !known.includes(operation))
-    return `no call needs ${operation} on a ${resource}; its operations are ${known.join(', ')}`;
-  if (name === WILDCARD && pattern === 'literal') return undefined;
-  const shown = JSON.stringify(pattern === 'prefixed' ? name + WILDCARD : name);
-  if (name.includes(WILDCARD))
-    return `in ${shown}, * stands for itself; only one at the end of a name makes a prefix`;
-  if (resource !== 'topic') return undefined;
-  const wrong = checkTopicName(pattern === 'prefixed' && /^\.\.?$/.test(name) ? `${name}x` : name);
-  const advice = name.includes(',') ? '; repeat the option for each topic' : '';
-  return wrong === null ? undefined : `${shown} matches no topic: ${wrong.detail}${advice}`;
-}

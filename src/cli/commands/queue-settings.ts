@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { QueueChanges, QueueRate, QueueSettings } from '../../client/main.ts';
-import { impactsOfAlteringQueue } from '../../operations/queue-impact.ts';
+import { planQueueChange } from '../../operations/queue-plan.ts';
 import { addAdminOptions } from '../arguments/declare.ts';
 import {
   addHeaderValue,
@@ -131,12 +131,11 @@ export function addQueueSettings(noun: Command, context: CommandContext): void {
     if (Object.keys(changes).length === 0)
       throw new CommandError(ExitCode.usage, 'name a change (see: varve queue alter --help)');
     await withAdmin(context, options, async (admin, call) => {
-      const after = await admin.alterQueue(name, changes, { ...call, validateOnly: true });
-      const before = (await admin.listQueues(call)).find((each) => each.name === name) ?? after;
-      const warned = await warnOfImpact(impactsOfAlteringQueue(before, after), options, context);
+      const { after, impacts, run } = await planQueueChange(admin, name, changes, call);
+      const warned = await warnOfImpact(impacts, options, context);
       const { json, text } = dryRun
         ? resultOf(after, 'would be changed')
-        : resultOf(await admin.alterQueue(name, changes, call), 'is changed');
+        : resultOf(await run(), 'is changed');
       return { json: { ...json, ...warned }, text };
     }).catch(explainUnknown(name));
   });

@@ -8,6 +8,8 @@ import {
   moveImpacts,
   replacementImpacts,
 } from '../../operations/assess-impact.ts';
+import type { Impact } from '../../operations/impact.ts';
+import type { TopicOutcome } from '../../operations/topic-plan.ts';
 import type { ClusterChange } from '../api.ts';
 import { list, nodeId, partition, text, topic } from '../inputs.ts';
 import type { Session } from '../login/session.ts';
@@ -122,19 +124,25 @@ export async function planMoves(
   summary: string,
 ): Promise<Plan> {
   const moves = succeeded(await admin.reassignPartitions(request, DRY_RUN));
-  return {
-    summary,
-    ...warningsOf(await moveImpacts(asking, moves), 'move'),
-    table: [
-      ['Partition', 'Planned replicas'],
-      ...moves.map((move) => [partitionName(move), move.replicaIds.join(', ')]),
-    ],
-    async apply() {
-      const begun = succeeded(await admin.reassignPartitions(request));
-      return `Began to move ${counted(begun.length, 'partition')}.`;
-    },
-  };
+  return planOfMoves(summary, moves, await moveImpacts(asking, moves), async () =>
+    succeeded(await admin.reassignPartitions(request)),
+  );
 }
+
+export const planOfMoves = (
+  summary: string,
+  moves: NonNullable<TopicOutcome['moves']>,
+  impacts: readonly Impact[],
+  begin: () => Promise<readonly unknown[]>,
+): Plan => ({
+  summary,
+  ...warningsOf(impacts, 'move'),
+  table: [
+    ['Partition', 'Planned replicas'],
+    ...moves.map((move) => [partitionName(move), move.replicaIds.join(', ')]),
+  ],
+  apply: async () => `Began to move ${counted((await begin()).length, 'partition')}.`,
+});
 
 async function elect(
   admin: Admin,

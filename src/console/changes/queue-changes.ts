@@ -1,10 +1,10 @@
 import * as v from 'valibot';
 import type { JobFilter, QueueChanges, QueueSettings } from '../../client/api/admin-queues.ts';
-import { impactsOfAlteringQueue } from '../../operations/queue-impact.ts';
+import { planQueueChange } from '../../operations/queue-plan.ts';
+import { type QueueSettingName, settingTexts } from '../../operations/queue-settings.ts';
 import type { QueueChange } from '../api.ts';
 import { list, oneOf, queue, type Schema, topic, whole } from '../inputs.ts';
 import { Refusal } from '../refusal.ts';
-import { type QueueSettingName, settingTexts } from '../views/queue-settings.ts';
 import { type Change, change, DRY_RUN, warningsOf } from './change.ts';
 
 const ms = whole(0, Number.MAX_SAFE_INTEGER);
@@ -58,17 +58,18 @@ export const queueChanges: Readonly<Record<QueueChange, Change>> = {
 
   alterQueue: change({ queue, changes }, async ({ queue, changes }, { admin }) => {
     if (Object.keys(changes).length === 0) throw new Refusal(400, 'changes must name a setting');
-    const after = await admin.alterQueue(queue, changes, DRY_RUN);
-    const before = await admin.describeQueue(queue);
-    const [now, then] = [settingTexts(before), settingTexts(after)];
+    const { before, after, impacts, run } = await planQueueChange(admin, queue, changes);
+    // That call says which right is missing.
+    const now = settingTexts(before ?? (await admin.describeQueue(queue)));
+    const then = settingTexts(after);
     const names = (Object.keys(now) as QueueSettingName[]).filter(
       (name) => name in changes || now[name] !== then[name],
     );
     return {
       summary: `Changes ${names.join(', ') || 'nothing'} of ${queue}. ${overrideNotice(changes)}`,
-      ...warningsOf(impactsOfAlteringQueue(before, after), queue),
+      ...warningsOf(impacts, queue),
       table: [['Setting', 'Now', 'After'], ...names.map((name) => [name, now[name], then[name]])],
-      apply: () => admin.alterQueue(queue, changes).then(() => `Changed ${queue}.`),
+      apply: () => run().then(() => `Changed ${queue}.`),
     };
   }),
 };

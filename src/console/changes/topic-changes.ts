@@ -5,20 +5,20 @@ import type { DeletedTopicListing, Dependants } from '../../client/api/admin-top
 import { partitionName } from '../../model/ids.ts';
 import { counted, sizeText } from '../../model/quantities.ts';
 import {
-  compressionImpacts,
   deletionImpacts,
   isNeverKept,
   protectedOf,
-  topicSettingImpacts,
   whyNoneIsKept,
 } from '../../operations/assess-impact.ts';
 import { impactsOfUndeleting } from '../../operations/impact.ts';
+import { planTopicSteps, type TopicPlan, type TopicStep } from '../../operations/topic-plan.ts';
 import type { TopicChange } from '../api.ts';
 import { list, partition, partitionsOf, text, topic, whole } from '../inputs.ts';
+import type { Session } from '../login/session.ts';
 import { isDenial, Refusal } from '../refusal.ts';
 import { totalOf, usageOf } from '../views/usage.ts';
-import { type Change, change, DRY_RUN, succeeded, warningsOf } from './change.ts';
-import { planMoves } from './cluster-changes.ts';
+import { type Change, change, succeeded, warningsOf } from './change.ts';
+import { planOfMoves } from './cluster-changes.ts';
 
 const pairs = v.optional(
   list(v.strictTuple([text(1, 256), text(0, 4096)], 'must be NAME=VALUE'), 100),
@@ -40,6 +40,9 @@ async function findDeleted(admin: Admin, name: string, id: string): Promise<Dele
   );
 }
 
+const plan = ({ asking, admin }: Session, step: TopicStep): Promise<TopicPlan> =>
+  planTopicSteps(asking, [step], admin);
+
 const doneText = (done: string, { snapshots, warning }: Dependants): string =>
   `${done}${snapshots ? `, with ${snapshots}` : ''}.${warning ? ` Warning: ${warning}.` : ''}`;
 
@@ -51,17 +54,23 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
       replicationFactor: v.optional(replicationFactor),
       settings: pairs,
     },
-    async ({ topic, partitions = 0, replicationFactor = 0, settings }, { admin, asking }) => {
-      const configs = Object.fromEntries(settings);
-      const spec = { name: topic, partitionCount: partitions, replicationFactor, configs };
-      const made = await admin.createTopic(spec, DRY_RUN);
+    async ({ topic, partitions: partitionCount, replicationFactor, settings }, session) => {
+      const set = Object.fromEntries(settings);
+      const { preview, impacts, run } = await plan(session, {
+        action: 'create-topic',
+        name: topic,
+        partitionCount,
+        replicationFactor,
+        set,
+      });
+      const made = preview.created!;
       return {
         summary: `Creates ${topic} with ${counted(made.partitionCount, 'partition')} and ${counted(made.replicationFactor, 'replica')} of each.`,
-        table: [['Setting', 'Value'], ...Object.entries(configs)],
-        ...warningsOf(await compressionImpacts(asking, topic, configs), topic),
+        table: [['Setting', 'Value'], ...Object.entries(set)],
+        ...warningsOf(impacts, topic),
         async apply() {
-          await admin.createTopic(spec);
-          return `Created ${topic}.`;
+          const { advice } = await run();
+          return [`Created ${topic}.`, ...advice.map(({ text }) => `Note: ${text}.`)].join(' ');
         },
       };
     },
@@ -134,47 +143,46 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
 
   addPartitions: change(
     { topic, partitions: whole(1) },
-    async ({ topic, partitions }, { admin }) => {
-      const wanted = [{ name: topic, totalCount: partitions }];
-      succeeded(await admin.createPartitions(wanted, DRY_RUN));
+    async ({ topic, partitions: to }, session) => {
+      const { impacts, run } = await plan(session, { action: 'add-partitions', name: topic, to });
       return {
-        summary: `Grows ${topic} to ${partitions} partitions. New messages of a key may go to another partition than its older ones. This cannot be undone.`,
-        async apply() {
-          succeeded(await admin.createPartitions(wanted));
-          return `${topic} has ${partitions} partitions.`;
-        },
+        summary: `Grows ${topic} to ${to} partitions. New messages of a key may go to another partition than its older ones. This cannot be undone.`,
+        ...warningsOf(impacts, topic),
+        apply: () => run().then(() => `${topic} has ${to} partitions.`),
       };
     },
   ),
 
-  setReplicationFactor: change({ topic, replicationFactor }, (wanted, session) =>
-    planMoves(
-      session,
-      { topics: [wanted] },
-      `Gives each partition of ${wanted.topic} ${counted(wanted.replicationFactor, 'replica')}.`,
-    ),
+  setReplicationFactor: change(
+    { topic, replicationFactor },
+    async ({ topic, replicationFactor: to }, session) => {
+      const step = { action: 'change-replicas', name: topic, to } as const;
+      const { preview, impacts, run } = await plan(session, step);
+      const summary = `Gives each partition of ${topic} ${counted(to, 'replica')}.`;
+      return planOfMoves(summary, preview.moves!, impacts, async () => (await run()).moves!);
+    },
   ),
 
   setTopicSetting: change(
     { topic, name: text(1, 256), value: v.optional(text(0, 4096)) },
-    async ({ topic, name, value }, { admin, asking }) => {
-      const wanted = [
-        { name: topic, ...(value === undefined ? { unset: [name] } : { set: { [name]: value } }) },
-      ];
-      succeeded(await admin.alterConfigs(wanted, DRY_RUN));
-      const [configs] = succeeded(await admin.describeConfigs([topic]));
+    async ({ topic, name, value }, session) => {
+      const { impacts, run } = await plan(session, {
+        action: 'configure-topic',
+        name: topic,
+        ...(value === undefined
+          ? { set: {}, unset: [name] }
+          : { set: { [name]: value }, unset: [] }),
+      });
+      const [configs] = succeeded(await session.admin.describeConfigs([topic]));
       const before = configs!.entries.find((entry) => entry.name === name)?.value ?? '';
       return {
         summary: `Changes ${name} of ${topic}.`,
-        ...warningsOf(await topicSettingImpacts(asking, topic, wanted[0]!), topic),
+        ...warningsOf(impacts, topic),
         table: [
           ['Now', 'After'],
           [before, value ?? 'the default'],
         ],
-        async apply() {
-          succeeded(await admin.alterConfigs(wanted));
-          return `Changed ${name} of ${topic}.`;
-        },
+        apply: () => run().then(() => `Changed ${name} of ${topic}.`),
       };
     },
   ),

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { parseQuantity, timeUnits } from '../../config/units.ts';
+import { type QueueSettingName, settingTexts } from '../../operations/queue-settings.ts';
 import type { QueueView } from '../api.ts';
-import { type QueueSettingName, settingTexts } from '../views/queue-settings.ts';
 import { menuColumn } from './actions.tsx';
 import { Badge, Card } from './components.tsx';
 import { duration } from './format.ts';

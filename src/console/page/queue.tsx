@@ -1,9 +1,9 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { KeyBacklog, QueueDescription } from '../../client/api/admin-queues.ts';
+import { settingTexts } from '../../operations/queue-settings.ts';
 import type { QueueView } from '../api.ts';
 import { deadOf, isHeldUp } from '../views/obstacles.ts';
-import { settingTexts } from '../views/queue-settings.ts';
 import { ActionButton } from './actions.tsx';
 import {
   Card,

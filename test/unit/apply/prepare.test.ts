@@ -3,6 +3,7 @@ import { printFile } from '../../../src/apply/print-file.ts';
 import { readCluster } from '../../../src/apply/read-cluster.ts';
 import { queueWorld } from '../../support/queue-world.ts';
 import { securedWorld } from '../../support/secured-world.ts';
+import { backupWorld } from '../backup/backup-world.ts';
 import { apply } from './applying.ts';
 
 test('what the cluster cannot take is refused with its line, before any change', async () => {
@@ -151,4 +152,34 @@ test('a file sets and lifts the limits per key, also against alterQueue', async 
   expect((await run(apply(admin, printFile(state, []).text))).steps).toEqual([]);
   await run(apply(admin, 'queues: { q: { topics: t } }'));
   expect(await perKey()).toBeUndefined();
+});
+
+test('a limit per key is lifted only after a warning', async () => {
+  const perKey = { concurrency: 2, rate: { jobs: 5 } };
+  const { run, admin } = await queueWorld({ perKey });
+  const warningsOf = async (more) =>
+    (await run(apply(admin, `queues: { q: { topics: t${more} } }`, false, 0))).warnings.join();
+  expect(await warningsOf('')).toMatch(/rate per key .* concurrency per key will no longer/);
+  expect(await warningsOf(', perKey: { rate: { jobs: 9 } }')).toMatch(/^[^,]*concurrency per key/);
+});
+
+test('a new denial that matches nothing is a warning, and other such ACLs are notes', async () => {
+  const { run, admin } = await queueWorld();
+  const text = 'acls:\n- { user: a, consumer: "x, y" }\n- { user: a, consumer: s.*.p, deny: true }';
+  expect(await run(apply(admin, text))).toMatchObject({
+    warnings: [expect.stringMatching(/^f:3: this denial .* stands for itself/)],
+    notes: [expect.stringMatching(/^f:2: "x, y" matches no topic/)],
+  });
+  const again = await run(apply(admin, text));
+  expect([again.warnings.length, again.notes.length]).toEqual([0, 2]);
+});
+
+test.for(['1d', '30d'])('a restored topic with a window of %s matches its file', async (window) => {
+  const text = `topics: { t: { configs: { deduplication.window.ms: ${window} } } }`;
+  const world = await backupWorld();
+  await world.run(apply(world.admin, text));
+  await world.backUp();
+  const other = await world.another();
+  await other.restore();
+  expect((await other.run(apply(other.admin, text))).steps).toEqual([]);
 });

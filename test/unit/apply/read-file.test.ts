@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { parseDeclarations, readDeclarations } from '../../../src/apply/read-file.ts';
+import { formatYaml, parseYaml } from '../../../src/config/yaml-value.ts';
 
 const parse = (text: string, encoding?: BufferEncoding) =>
   parseDeclarations('f', Buffer.from(text, encoding));
@@ -30,6 +31,9 @@ test.each([
   ['```yaml\ntopics:\n```', /f:1 has a code fence/],
   ['topics:\n  a:\u00a0{}\n  b: {}', /f:2 has a no-break space/],
   ['// mine\n{\n"topics": {}\n}', /comment with #/],
+  ['queues:\n  q: { topics: a, deadLetters: false }', /f:2: .*cannot be turned off/],
+  ['topics:\n  a:\n    configs: { log.retention.ms: 1 }', /did you mean retention.ms$/],
+  ['topics:\n  a:\n    configs: { log.retention.hours: 1 }', /mean retention.ms, which is in ms/],
   ['constructor: 1', /f:1: the file has no field/],
 ])('%j is refused with its line', (text, message) => {
   expect(() => parse(text)).toThrow(message);
@@ -64,4 +68,25 @@ test('names stay text, own fields win over merged ones, and the encodings of Win
   for (const encoding of ['utf8', 'utf16le'] as const)
     expect(parse(`\ufeff${text.replaceAll('\n', '\r\n')}`, encoding)).toEqual(parse(text));
   expect(() => parse(text, 'latin1')).toThrow('f:4: save the file as UTF-8');
+});
+
+test.for([
+  ['perKey:', {}],
+  ['perKey: {}', {}],
+  ['perKey: null', undefined],
+  ['perKey: ~', undefined],
+])('%s', ([line, perKey]) => {
+  expect(parse(`queues:\n  q:\n    topics: a\n    ${line}`).queues[0].spec.perKey).toEqual(perKey);
+});
+
+test('a list of too many values is refused before it is parsed', () => {
+  // The parser would report the missing bracket.
+  expect(() => parse(`[${'a,'.repeat(2_000_000)}`)).toThrow('500000 values');
+});
+
+test('a printed file has no control characters, and means the same', () => {
+  const user = `a\u001b[2J\u009b\u202e\n${'long '.repeat(20)}`;
+  const text = formatYaml({ [user]: [user] });
+  expect(text.trimEnd()).toMatch(/^[ -~]+$/);
+  expect(parseYaml('f', text).record((each) => each.texts())).toEqual({ [user]: [user] });
 });

@@ -2,7 +2,7 @@ import { prepare } from '../../../apply/prepare.ts';
 import { printFile } from '../../../apply/print-file.ts';
 import { ifSupported, readCluster } from '../../../apply/read-cluster.ts';
 import { isPrefix, PREFIX_RULE, readDeclarations } from '../../../apply/read-file.ts';
-import { stepText } from '../../../apply/steps.ts';
+import { planText } from '../../../apply/steps.ts';
 import type { Operation } from '../../../model/acl.ts';
 import { printable } from '../../../model/printable.ts';
 import { counted } from '../../../model/quantities.ts';
@@ -25,14 +25,16 @@ export async function applyFile(
   signal.throwIfAborted();
   await withClient(context, options, async (client) => {
     const admin = client.admin();
-    const { steps, notes, warnings, run } = await prepare(
-      askingOf(admin, context),
-      file,
-      options.prune ?? false,
-    );
+    const plan = await prepare(askingOf(admin, context), file, options.prune ?? false);
+    const { steps, warnings, run } = plan;
+    const notes: string[] = [];
+    const note = (text: string): void => {
+      notes.push(text);
+      errors.tell(`note: ${printable(text)}\n`);
+    };
     const say = (line: string) => options.json || output.write(`${printable(line)}\n`);
-    for (const step of steps) await say(stepText(step));
-    for (const note of notes) errors.tell(`note: ${printable(note)}\n`);
+    for (const step of steps) await say(planText(step));
+    plan.notes.forEach(note);
     for (const warning of warnings) errors.tell(`warning: ${printable(warning)}\n`);
     let applied = 0;
     try {
@@ -46,12 +48,12 @@ export async function applyFile(
           ExitCode.refused,
           'nothing was changed; add --yes to accept the warnings',
         );
-      for (; applied < steps.length; applied++) await run(steps[applied]!);
+      for (; applied < steps.length; applied++) (await run(steps[applied]!)).forEach(note);
     } finally {
       const changes = steps.map((step) => ({
         action: step.action,
         name: step.name,
-        text: stepText(step),
+        text: planText(step),
       }));
       if (options.json) await output.writeJson({ changes, warnings, notes, applied });
       if (steps.length === 0) await say('the cluster matches the file');

@@ -1,13 +1,10 @@
 import type { Command } from 'commander';
-import { BRIEFLY, orNothing } from '../../../client/admin/briefly.ts';
-import { moveImpacts, topicSettingImpacts } from '../../../operations/assess-impact.ts';
-import { impactsOfAddingPartitions } from '../../../operations/queue-impact.ts';
+import { planTopicSteps, type TopicStep } from '../../../operations/topic-plan.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import { addItem, addKeyValue, wholeNumber } from '../../arguments/option-values.ts';
 import { withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { throwIfAnyFailed } from '../../output/outcomes.ts';
 import { askingOf, warnOfImpact } from '../../warnings/warn-of-impact.ts';
 
 export function addAlter(noun: Command, context: CommandContext): void {
@@ -30,49 +27,19 @@ export function addAlter(noun: Command, context: CommandContext): void {
         'there is nothing to change: give --partitions, --replication-factor, --config or --unset',
       );
     }
-    const { errors } = context;
-    await withAdmin(context, options, async (admin, { signal }) => {
-      const more = partitions === undefined ? [] : [{ name, totalCount: partitions }];
-      // Checked first, so that what is refused changes nothing at all.
-      await addPartitions(true);
-      const planned = await changeReplicas(true);
-      await changeSettings(true);
-      const asking = askingOf(admin, context);
-      const queues = partitions && (await orNothing(admin.listQueues({ ...BRIEFLY, signal })));
-      const impacts = [
-        ...impactsOfAddingPartitions(name, queues || []),
-        ...(await topicSettingImpacts(asking, name, { set: config, unset })),
-        ...(await moveImpacts(asking, planned)),
-      ];
-      const warned = await warnOfImpact(impacts, options, context);
-      if (!dryRun) {
-        await changeSettings(false);
-        await addPartitions(false);
-        await changeReplicas(false);
-      }
+    const steps: TopicStep[] = [];
+    if (hasConfigs) steps.push({ action: 'configure-topic', name, set: config, unset });
+    if (partitions !== undefined) steps.push({ action: 'add-partitions', name, to: partitions });
+    if (replicationFactor !== undefined)
+      steps.push({ action: 'change-replicas', name, to: replicationFactor });
+    await withAdmin(context, options, async (admin) => {
+      const plan = await planTopicSteps(askingOf(admin, context), steps);
+      const warned = await warnOfImpact(plan.impacts, options, context);
+      if (!dryRun) await plan.run();
       return {
         json: { name, ...warned },
         text: `${dryRun ? 'can alter' : 'altered'} topic ${name}\n`,
       };
-
-      async function changeSettings(validateOnly: boolean): Promise<void> {
-        if (!hasConfigs) return;
-        const changes = [{ name, set: config, unset }];
-        throwIfAnyFailed(await admin.alterConfigs(changes, { signal, validateOnly }), errors);
-      }
-
-      async function addPartitions(validateOnly: boolean): Promise<void> {
-        if (more.length === 0) return;
-        throwIfAnyFailed(await admin.createPartitions(more, { signal, validateOnly }), errors);
-      }
-
-      async function changeReplicas(validateOnly: boolean) {
-        if (replicationFactor === undefined) return [];
-        const topics = [{ topic: name, replicationFactor }];
-        const moves = await admin.reassignPartitions({ topics }, { signal, validateOnly });
-        throwIfAnyFailed(moves, errors);
-        return moves;
-      }
     });
   });
 }

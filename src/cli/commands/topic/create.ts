@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
-import type { Admin, CreatedTopic } from '../../../client/main.ts';
-import { compressionImpacts, tierImpacts } from '../../../operations/assess-impact.ts';
+import type { CreatedTopic } from '../../../client/main.ts';
+import { compressionImpacts } from '../../../operations/assess-impact.ts';
+import { adviceOn, planTopicSteps } from '../../../operations/topic-plan.ts';
 import { addAdminOptions, type OptionsOf } from '../../arguments/declare.ts';
 import { addKeyValue, wholeNumber } from '../../arguments/option-values.ts';
 import type { KeyIndex } from '../../cluster/keyed-topics.ts';
@@ -27,10 +28,14 @@ export function addCreate(noun: Command, context: CommandContext): void {
     "number of partitions (default: the broker's)",
   );
   addAdminOptions(create).action((name, options) =>
-    withAdmin(context, options, async (admin, call) => {
-      const topic = await admin.createTopic({ name, ...specOf(options) }, call);
-      await warnOfSettings(admin, name, options, context);
-      return resultOf(`created topic ${name}`, topic);
+    withAdmin(context, options, async (admin) => {
+      const { partitions: partitionCount, replicationFactor, config: set = {} } = options;
+      const plan = await planTopicSteps(askingOf(admin, context), [
+        { action: 'create-topic', name, partitionCount, replicationFactor, set },
+      ]);
+      const { created, advice } = await plan.run();
+      await warnOfImpact([...plan.impacts, ...advice], { yes: true }, context);
+      return resultOf(`created topic ${name}`, created!);
     }),
   );
 }
@@ -50,36 +55,23 @@ export function addKeyedCreate(
   if (kind === 'events')
     create.option('--snapshots', 'also make the table in which entities keep their snapshots');
   addAdminOptions(create).action(async (name, options) => {
-    const { config, snapshots = false } = options;
-    if ((config?.['key.index'] ?? kind) !== kind)
+    const { config = {}, snapshots = false } = options;
+    if ((config['key.index'] ?? kind) !== kind)
       throw new CommandError(ExitCode.usage, `this command sets key.index=${kind}; leave that out`);
     await withAdmin(context, options, async (admin, call) => {
       const spec = { ...specOf(options), ...call };
       const topic = await (kind === 'events'
         ? admin.createEventStore(name, { ...spec, snapshots })
         : admin.createTable(name, spec));
-      await warnOfSettings(admin, name, options, context);
+      const asking = askingOf(admin, context);
+      const impacts = [
+        ...(await compressionImpacts(asking, name, config)),
+        ...(await adviceOn(asking, name, config)),
+      ];
+      await warnOfImpact(impacts, { yes: true }, context);
       return resultOf(`topic ${name} is ready`, topic);
     });
   });
-}
-
-async function warnOfSettings(
-  admin: Admin,
-  name: string,
-  { config }: CreateOptions,
-  context: CommandContext,
-): Promise<void> {
-  const asking = askingOf(admin, context);
-  const impacts = await tierImpacts(asking, name, { set: config });
-  await warnOfImpact(
-    [
-      ...(await compressionImpacts(asking, name, config)),
-      ...impacts.filter(({ deletes }) => !deletes),
-    ],
-    { yes: true },
-    context,
-  );
 }
 
 const specOf = ({ partitions, replicationFactor, config = {} }: CreateOptions) => ({

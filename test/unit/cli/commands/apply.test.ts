@@ -29,7 +29,9 @@ test('the commands of the guide', async () => {
     expect(rest).toEqual({ code: 0, stderr: '' });
     outputs.push(stdout);
   }
-  expect(outputs[0]).toContain('create queue shop.billing\n');
+  expect(outputs[0]).toContain(
+    'create queue shop.billing: topics ["shop.orders"], order key, rate {"jobs":100,"perMs":1000}\n',
+  );
   expect(outputs.slice(1, 3)).toEqual([
     'the cluster matches the file\n',
     'delete topic shop.old\napplied 1 of 1 change\n',

@@ -1,0 +1,25 @@
+import { type Acl, OPERATIONS_ON, WILDCARD } from '../../model/acl.ts';
+import { checkTopicName } from '../topics/topic-name.ts';
+
+/**
+ * Why an ACL will match nothing, or not what was meant. Kafka takes such ACLs, so the broker does,
+ * too.
+ */
+export function doubtAbout(acl: Acl): string | undefined {
+  const { operation, resource } = acl;
+  const known = OPERATIONS_ON[resource];
+  if (operation !== 'All' && !known.includes(operation))
+    return `no call needs ${operation} on a ${resource}; its operations are ${known.join(', ')}`;
+  return doubtAboutName(acl);
+}
+
+export function doubtAboutName({ resource, name, pattern }: Acl): string | undefined {
+  if (name === WILDCARD && pattern === 'literal') return undefined;
+  const shown = JSON.stringify(pattern === 'prefixed' ? name + WILDCARD : name);
+  if (name.includes(WILDCARD))
+    return `in ${shown}, * stands for itself; only one at the end of a name makes a prefix`;
+  if (resource !== 'topic') return undefined;
+  const wrong = checkTopicName(pattern === 'prefixed' && /^\.\.?$/.test(name) ? `${name}x` : name);
+  const advice = name.includes(',') ? '; name each topic by itself' : '';
+  return wrong === null ? undefined : `${shown} matches no topic: ${wrong.detail}${advice}`;
+}

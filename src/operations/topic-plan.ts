@@ -1,0 +1,156 @@
+import { BRIEFLY, orNothing } from '../client/admin/briefly.ts';
+import type { Admin } from '../client/api/admin.ts';
+import type { CreatedTopic } from '../client/api/admin-topics.ts';
+import type { CallOptions, Outcome, ValidateOption } from '../client/api/calls.ts';
+import { DEDUPLICATION_WINDOW } from '../model/deduplication.ts';
+import type { TopicPartition } from '../model/ids.ts';
+import {
+  type Asking,
+  compressionImpacts,
+  moveImpacts,
+  tierImpacts,
+  topicSettingImpacts,
+} from './assess-impact.ts';
+import type { Impact } from './impact.ts';
+import { impactsOfAddingPartitions } from './queue-impact.ts';
+
+type Settings = Readonly<Record<string, string>>;
+
+/** One call that creates or changes a topic. */
+export type TopicStep = { readonly name: string } & (
+  | {
+      readonly action: 'create-topic';
+      /** These two are missing for the cluster's defaults. */
+      readonly partitionCount?: number | undefined;
+      readonly replicationFactor?: number | undefined;
+      readonly set: Settings;
+    }
+  | {
+      readonly action: 'configure-topic';
+      readonly set: Settings;
+      readonly unset: readonly string[];
+    }
+  | { readonly action: 'add-partitions' | 'change-replicas'; readonly to: number }
+);
+
+/** What the cluster says of steps. */
+export interface TopicOutcome {
+  readonly created?: CreatedTopic;
+  readonly moves?: readonly (TopicPartition & { readonly replicaIds: readonly number[] })[];
+}
+
+export interface TopicPlan {
+  /** What the steps would make. */
+  readonly preview: TopicOutcome;
+  readonly impacts: readonly Impact[];
+  /** `advice` is what only a topic that exists can tell, and nobody needs to confirm. */
+  run(): Promise<TopicOutcome & { readonly advice: readonly Impact[] }>;
+}
+
+/**
+ * Orders, validates and assesses changes of topics, for the command, the console and `apply`. It
+ * changes nothing, and rejects if the cluster would refuse a step.
+ *
+ * @param admin makes and validates the changes, if that is not `asking.admin`
+ */
+export async function planTopicSteps(
+  asking: Asking,
+  wanted: readonly TopicStep[],
+  admin: Admin = asking.admin,
+): Promise<TopicPlan> {
+  const steps = inOrder(wanted);
+  const call = { ...(asking.signal && { signal: asking.signal }) };
+  const sendAll = async (validateOnly: boolean): Promise<TopicOutcome> => {
+    const outcome = {};
+    for (const step of steps)
+      Object.assign(outcome, await sendTopicStep(admin, step, { ...call, validateOnly }));
+    return outcome;
+  };
+  const preview = await sendAll(true);
+  const impacts: Impact[] = [];
+  for (const step of steps) impacts.push(...(await impactsOf(asking, step, preview)));
+  return {
+    preview,
+    impacts,
+    async run() {
+      const outcome = await sendAll(false);
+      const created = steps.find((step) => step.action === 'create-topic');
+      return {
+        ...outcome,
+        advice: created ? await adviceOn(asking, created.name, created.set) : [],
+      };
+    },
+  };
+}
+
+/**
+ * Settings come first, as added partitions cannot be taken back. But a topic gets no partitions once
+ * it has a deduplication window.
+ */
+export function inOrder<Step extends TopicStep>(steps: readonly Step[]): Step[] {
+  const rankOf = (step: TopicStep): number => {
+    if (step.action !== 'configure-topic') return RANKS[step.action];
+    const window = step.set[DEDUPLICATION_WINDOW];
+    return window === undefined || Number.parseFloat(window) === 0 ? 1 : 3;
+  };
+  return steps.toSorted((a, b) => rankOf(a) - rankOf(b));
+}
+
+const RANKS = { 'create-topic': 0, 'add-partitions': 2, 'change-replicas': 4 } as const;
+
+/** For a topic that was just created with these settings. */
+export const adviceOn = async (asking: Asking, name: string, set: Settings): Promise<Impact[]> =>
+  (await tierImpacts(asking, name, { set })).filter(({ deletes }) => !deletes);
+
+export function succeeded<T>(outcomes: readonly Outcome<T>[]): readonly Outcome<T>[] {
+  for (const { error } of outcomes) if (error !== undefined) throw error;
+  return outcomes;
+}
+
+export async function sendTopicStep(
+  admin: Admin,
+  step: TopicStep,
+  call: CallOptions & ValidateOption,
+): Promise<TopicOutcome> {
+  const { name } = step;
+  switch (step.action) {
+    case 'create-topic': {
+      const { partitionCount = 0, replicationFactor = 0, set: configs } = step;
+      const spec = { name, partitionCount, replicationFactor, configs };
+      return { created: await admin.createTopic(spec, call) };
+    }
+    case 'configure-topic':
+      succeeded(await admin.alterConfigs([{ name, set: step.set, unset: step.unset }], call));
+      return {};
+    case 'add-partitions':
+      succeeded(await admin.createPartitions([{ name, totalCount: step.to }], call));
+      return {};
+    case 'change-replicas': {
+      const topics = [{ topic: name, replicationFactor: step.to }];
+      return { moves: succeeded(await admin.reassignPartitions({ topics }, call)) };
+    }
+  }
+}
+
+async function impactsOf(
+  asking: Asking,
+  step: TopicStep,
+  { moves = [] }: TopicOutcome,
+): Promise<Impact[]> {
+  const { name } = step;
+  switch (step.action) {
+    case 'create-topic':
+      return await compressionImpacts(asking, name, step.set);
+    case 'configure-topic':
+      return await topicSettingImpacts(asking, name, step);
+    case 'add-partitions': {
+      const limits = { ...BRIEFLY, ...(asking.signal && { signal: asking.signal }) };
+      return impactsOfAddingPartitions(
+        name,
+        (await orNothing(asking.admin.listQueues(limits))) ?? [],
+      );
+    }
+    case 'change-replicas':
+      return await moveImpacts(asking, moves);
+  }
+}

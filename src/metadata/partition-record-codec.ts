@@ -26,6 +26,15 @@ export const partitionChangeVersion = (record: PartitionChangeRecord): number =>
   return record.eligible.length > 0 || record.assignment !== undefined ? 2 : 1;
 };
 
+/**
+ * `nodes` is a count int32, and an int32 for each.
+ *
+ *     topic id | index int32 | replicas nodes | isr nodes | leader int32 (-1: none) |
+ *     leader epoch int32 | partition epoch int32
+ *     version 2: eligible nodes | adding nodes | removing nodes
+ *     version 3: first leader epoch with transactions int32 (-1: none)
+ *     version 4: leader epoch of the last unclean election int32
+ */
 export function writePartition(out: ByteWriter, record: PartitionRecord): void {
   writeKey(out, record);
   writeNodes(out, record.replicas);
@@ -65,6 +74,13 @@ export function readPartition(reader: ByteReader, version: number): PartitionRec
   return record;
 }
 
+/**
+ * Version 3 has the fields of version 2, and is an unclean election.
+ *
+ *     topic id | index int32 | isr nodes | leader int32 (-1: none) | leader epoch int32 |
+ *     partition epoch int32
+ *     version 2: eligible nodes | 0 int8, or 1 int8 and replicas nodes | adding nodes | removing nodes
+ */
 export function writePartitionChange(out: ByteWriter, record: PartitionChangeRecord): void {
   writeKey(out, record);
   writeLeadership(out, record);

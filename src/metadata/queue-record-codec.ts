@@ -42,6 +42,24 @@ export function firstVersionOf(record: QueueRecord): QueueRecord {
   return queue;
 }
 
+/**
+ * `[…]` is a count int32, and these fields for each.
+ *
+ *     name text | queue id int64 | topics [text] | attempts int32 | first back-off int64 |
+ *     longest back-off int64 | lock int64 | dead letters text | holds retention int8 |
+ *     orders keys int8 | has fixed topics int8 | key patterns [text] |
+ *     headers [name text | values [text]] | starts [topic id | partition int32 | offset int64 | epoch int64]
+ *     version 2: holds by an admin [text] | ended holds [text] | deleted readers [text]
+ *     version 3: instead a flag int8 for each of these four parts, and then those that it has:
+ *       the holds of version 2
+ *       paused int8 | rate's jobs int32 | rate's ms int32 | concurrency int32 | [topic text | priority int32]
+ *       altered settings [text]
+ *       the checkpoint's topic id | leader epoch int32 | offset int64 |
+ *         settled ranges [topic id | partition int32 | leader epoch int32 | from int64 | to int64]
+ *     version 4: filter hashes [int64] | copies [text]
+ *     version 5: burst int32 | had limits per key int8 | has them int8, and then rate's jobs,
+ *       rate's ms, burst and concurrency, each int32
+ */
 export function writeQueue(out: ByteWriter, queue: QueueRecord): void {
   writeText(out, queue.name);
   out.int64(queue.queueId);

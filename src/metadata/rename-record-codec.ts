@@ -4,6 +4,13 @@ import { leaderEpoch } from '../model/ids.ts';
 import type { RenameTopicRecord } from './metadata-records.ts';
 import { readCount, readList, readText, readTopicId, writeText } from './record-fields.ts';
 
+/**
+ * `[…]` is a count int32, and that field for each.
+ *
+ *     topic id | name text | former names [text] | named from [leader epoch int32] |
+ *     0 int8, or 1 int8 and deleted name text | deleted at int64 | purge at int64,
+ *     or 2 int8 and the same and deleted by text
+ */
 export function writeRenameTopic(out: ByteWriter, record: RenameTopicRecord): void {
   const { topicId, name, formerNames, namedFrom, deletion } = record;
   out.utf8(topicId);

@@ -2,9 +2,8 @@ import { expect, test } from 'vitest';
 import { ByteReader, CorruptError } from '../../../src/codec/reader.ts';
 import { ByteWriter } from '../../../src/codec/writer.ts';
 import {
-  readBrokerEpoch,
+  readLong,
   readCount,
-  readPort,
   readText,
   writeText,
 } from '../../../src/metadata/record-fields.ts';
@@ -16,13 +15,11 @@ const int32 = (value: number): ByteReader => {
 };
 
 test('numbers that no field can hold are corrupt', () => {
-  expect([readCount(int32(0)), readPort(int32(65_535))]).toEqual([0, 65_535]);
+  expect(readCount(int32(0))).toBe(0);
   expect(() => readCount(int32(-1))).toThrow(CorruptError);
-  expect(() => readPort(int32(-1))).toThrow(CorruptError);
-  expect(() => readPort(int32(65_536))).toThrow(CorruptError);
   const out = new ByteWriter();
   out.int64(-1);
-  expect(() => readBrokerEpoch(new ByteReader(out.toBytes()))).toThrow(CorruptError);
+  expect(() => readLong(new ByteReader(out.toBytes()))).toThrow(CorruptError);
 });
 
 test('a text comes back, and none is taken on trust for its length', () => {

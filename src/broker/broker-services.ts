@@ -46,6 +46,7 @@ import type { GroupConfig } from './groups/group-config.ts';
 import { GroupCoordinator } from './groups/group-coordinator.ts';
 import { GroupMeters } from './groups/group-meters.ts';
 import { KeyWaits } from './keys/key-waits.ts';
+import { NO_ERASING } from './keys/keyed-writes.ts';
 import { ANNOUNCING_READS } from './keys/read-key.ts';
 import { RecordCache } from './keys/record-cache.ts';
 import { MemoryBudget } from './limits/memory-budget.ts';
@@ -67,6 +68,7 @@ import { ShareSessions } from './share/share-sessions.ts';
 import { TopicListeners } from './topics/topic-listeners.ts';
 import { TopicPurges } from './topics/topic-purges.ts';
 import { Transactions } from './transactions/transactions.ts';
+import { type WritePolicies, writePoliciesOf } from './write-policies.ts';
 
 /** What the server gives to its broker. */
 export interface BrokerDeps extends Pick<TierDeps, 'tierConfig' | 'remoteStore'> {
@@ -135,6 +137,7 @@ export interface BrokerServices extends BrokerDeps, BrokerSettings {
   readonly replicas: ReplicaManager;
   readonly lookup: PartitionLookup;
   readonly produce: Produce;
+  readonly writePolicies: WritePolicies;
   readonly producerIds: ProducerIds;
   readonly groups: GroupCoordinator;
   readonly queues: Queues;
@@ -257,15 +260,15 @@ export function makeServices(
   );
   const { gate } = transactions;
   const redriveFence = new RedriveFence(clock);
+  const writePolicies = writePoliciesOf({ replicas, redriveFence, partitionCount });
   const produce = new Produce({
     clock,
     lookup,
     budget: memory,
     meters: byPartition,
-    partitionCount,
     gate,
     compression: new CompressionQueue(deps),
-    checkRedriven: (records) => redriveFence.refusal(replicas.image, records, 'client'),
+    ownPolicyOf: writePolicies(NO_ERASING),
   });
   const erasures: Erasures = new Erasures({
     ...deps,
@@ -326,6 +329,7 @@ export function makeServices(
     memory,
     meters,
     produce,
+    writePolicies,
     queues,
     deadLetters,
     schedules,

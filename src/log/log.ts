@@ -46,7 +46,7 @@ import type { LogReadOutcome, ReadPurpose } from './read/read-types.ts';
 import type { RecoveredLog } from './recovery/log-recovery.ts';
 import { type ScrubTarget, scrubTargets } from './recovery/scrub-target.ts';
 import type { Segment } from './segment/segment.ts';
-import { isCompacted, isErasable, type TopicLogConfig } from './topic-config.ts';
+import { hasEvents, isCompacted, isErasable, type TopicLogConfig } from './topic-config.ts';
 import { type AppendOrigin, type AppendOutcome, LogAppender } from './write/log-appender.ts';
 import { LogTrimmer } from './write/log-trimmer.ts';
 import { LogWriter } from './write/log-writer.ts';
@@ -274,7 +274,7 @@ export class Log {
   get formerlyCompactedTo(): number {
     const { config, firstDirtyOffset, compactingTo } = this.#state;
     // In an event store those offsets tell how far erasure has come.
-    if (isCompacted(config) || config.keyIndex === 'events') return 0;
+    if (isCompacted(config) || hasEvents(config)) return 0;
     return Math.max(firstDirtyOffset, compactingTo);
   }
 
@@ -573,7 +573,7 @@ export class Log {
   async dirtyPart(nowMs: number): Promise<DirtyPart | null> {
     const isOut = this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null || this.isDamaged;
     const { config } = this.#state;
-    if (isOut || !(isCompacted(config) || config.keyIndex === 'events')) return null;
+    if (isOut || !(isCompacted(config) || hasEvents(config))) return null;
     if (isActiveSegmentDue(this.#state, this.#state.config, nowMs)) {
       this.roll();
       // A segment is compacted only once it is flushed, and a test's skip gives only one pass.

@@ -65,6 +65,9 @@ export type KeyIndexKind = 'none' | 'events' | 'table' | 'lookup';
 export const hasVersions = ({ keyIndex }: TopicLogConfig): boolean =>
   keyIndex === 'events' || keyIndex === 'table';
 
+/** Whether the topic is an event store, whose cleaner erases keys instead of compacting them. */
+export const hasEvents = ({ keyIndex }: TopicLogConfig): boolean => keyIndex === 'events';
+
 /** Whether removed records must leave all files within a known time, those of the journal too. */
 export const isErasable = (config: TopicLogConfig): boolean =>
   hasVersions(config) ||

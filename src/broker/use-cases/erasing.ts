@@ -2,7 +2,7 @@ import type { TopicPartition } from '../../model/ids.ts';
 import { errorOf, type Refusal } from '../../model/refusal.ts';
 import { recordChanges } from '../access/changes.ts';
 import type { Erasure } from '../keys/erasure.ts';
-import type { EraseGuard } from '../produce/produce.ts';
+import type { EraseGuard } from '../keys/keyed-writes.ts';
 import { onTopic } from './rights.ts';
 import { type Context, isAudited, refusalOf } from './use-case.ts';
 

@@ -113,7 +113,7 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
         items,
         byTopic(({ topic }) => ofId ?? refusalOf(context, [onTopic('Write', topic)])),
         ({ error, detail }) => failedProduce(error, detail),
-        (allowed) => produce.run(allowed, options, new Erasing(context)),
+        (allowed) => produce.run(allowed, options, context.writePolicies(new Erasing(context))),
       ).then((results) => {
         meters.produceEnded(beganMs, results);
         results.forEach((result, at) => {

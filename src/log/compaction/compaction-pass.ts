@@ -13,6 +13,7 @@ import type { AbortedBatches } from '../read/aborted-batches.ts';
 import { Segment } from '../segment/segment.ts';
 import { commitSwap, finishSwap, temporaryName } from '../segment/segment-swap.ts';
 import type { TopicLogConfig } from '../topic-config.ts';
+import { hasEvents } from '../topic-config.ts';
 import { BatchCleaner } from './batch-cleaner.ts';
 import { CompactedSegment } from './compacted-segment.ts';
 import type { DirtyPart } from './dirty-part.ts';
@@ -182,7 +183,7 @@ export class CompactionPass {
   }
 
   get #isErasing(): boolean {
-    return this.#config.keyIndex === 'events';
+    return hasEvents(this.#config);
   }
 
   get #isOver(): boolean {

@@ -13,6 +13,7 @@ import { Segment } from '../segment/segment.ts';
 import { findBatch } from '../segment/segment-read.ts';
 import { maxTimestampOf } from '../segment/time-proof.ts';
 import type { TopicLogConfig } from '../topic-config.ts';
+import { hasEvents } from '../topic-config.ts';
 import type { LogDisk } from './log-disk.ts';
 import type { ReplicaSnapshot } from './replica-snapshot-files.ts';
 import { type Expiry, expiryOf } from './retention.ts';
@@ -294,7 +295,7 @@ export class LogTrimmer {
     state.evictedTo = evictedTo;
     // The cleaner's `OffsetMap` stores offsets as 32-bit distances from `firstDirtyOffset`, and the
     // disk has nothing to erase before `evictedTo`.
-    if (state.config.keyIndex === 'events' && state.firstDirtyOffset < evictedTo)
+    if (hasEvents(state.config) && state.firstDirtyOffset < evictedTo)
       state.firstDirtyOffset = evictedTo;
   }
 

@@ -8,7 +8,10 @@ import {
 } from '../../../src/metadata/metadata-record-codec.ts';
 
 /** What released versions have stored. A line never changes. */
-const samples = readFileSync(new URL('../../fixtures/metadata-records.jsonl', import.meta.url), 'utf8')
+const samples = readFileSync(
+  new URL('../../fixtures/metadata-records.jsonl', import.meta.url),
+  'utf8',
+)
   .trim()
   .split('\n')
   .map((line) => JSON.parse(line));

@@ -1,12 +1,7 @@
 import { expect, test } from 'vitest';
 import { ByteReader, CorruptError } from '../../../src/codec/reader.ts';
 import { ByteWriter } from '../../../src/codec/writer.ts';
-import {
-  readLong,
-  readCount,
-  readText,
-  writeText,
-} from '../../../src/metadata/record-fields.ts';
+import { readCount, readLong, readText, writeText } from '../../../src/metadata/record-fields.ts';
 
 const int32 = (value: number): ByteReader => {
   const out = new ByteWriter();

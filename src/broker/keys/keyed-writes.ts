@@ -1,0 +1,51 @@
+import { hasEvents } from '../../log/topic-config.ts';
+import { Errors } from '../../model/errors.ts';
+import type { TopicPartition } from '../../model/ids.ts';
+import type { Refusal } from '../../model/refusal.ts';
+import type { Verdict, WritePolicy } from '../produce/write-policy.ts';
+import { type Erasure, erasureOfBatches } from './erasure.ts';
+import { findMisplacedKey } from './misplaced-keys.ts';
+
+/** Decides about the erase markers in the batches for an event store, and hears how they end. */
+export interface EraseGuard {
+  refusal(topic: string): Refusal | undefined;
+  record(place: TopicPartition, erasure: Erasure, result: unknown): void;
+}
+
+/**
+ * What a broker writes by itself, such as a dead letter, has no caller who could have the right.
+ */
+export const NO_ERASING: EraseGuard = {
+  refusal: (topic) => ({
+    error: Errors.INVALID_RECORD,
+    detail: `the record is an erase marker, and ${topic} is an event store; use an ordinary topic`,
+  }),
+  record() {},
+};
+
+/** The policy for plain producers of an event store or a table. */
+export const keyedWrites =
+  (partitionCount: number, guard: EraseGuard): WritePolicy =>
+  ({ topicPartition: place, log }, records, isTransactional) => {
+    const refusal =
+      findMisplacedKey(records, place.partition, partitionCount) ??
+      (isTransactional ? noTransactions(place.topic) : null);
+    return refusal === null && hasEvents(log.config)
+      ? checkMarkers(place, records, guard)
+      : { refusal };
+  };
+
+function checkMarkers(place: TopicPartition, records: Uint8Array, guard: EraseGuard): Verdict {
+  const erasure = erasureOfBatches(records);
+  if (erasure === undefined) return { refusal: null };
+  if ('error' in erasure) return { refusal: erasure };
+  return {
+    refusal: guard.refusal(place.topic) ?? null,
+    onFinished: (result) => guard.record(place, erasure, result),
+  };
+}
+
+const noTransactions = (topic: string): Refusal => ({
+  error: Errors.INVALID_RECORD,
+  detail: `topic ${topic} has key.index, and takes no transactions; an append with expected versions changes several of its keys at once`,
+});

@@ -1,0 +1,27 @@
+import { hasVersions } from '../log/topic-config.ts';
+import type { MetadataImage } from '../metadata/image.ts';
+import { queueOfRedriveTopic } from '../metadata/queues.ts';
+import type { RedriveFence } from './erasures/redrive-fence.ts';
+import { type EraseGuard, keyedWrites } from './keys/keyed-writes.ts';
+import type { PolicyOf, WritePolicy } from './produce/write-policy.ts';
+
+export interface WritePoliciesDeps {
+  readonly replicas: { readonly image: MetadataImage };
+  readonly redriveFence: RedriveFence;
+  partitionCount(topic: string): number;
+}
+
+/** Chooses the `WritePolicy` by the kind of a topic, for a writer with this guard. */
+export type WritePolicies = (guard: EraseGuard) => PolicyOf;
+
+export function writePoliciesOf(deps: WritePoliciesDeps): WritePolicies {
+  const redriven: WritePolicy = (_, records) => ({
+    refusal: deps.redriveFence.refusal(deps.replicas.image, records, 'client'),
+  });
+  return (guard) =>
+    ({ log: { config }, topicPartition: { topic } }) => {
+      if (hasVersions(config)) return keyedWrites(deps.partitionCount(topic), guard);
+      const isRedrive = config.hasDeadLetters && queueOfRedriveTopic(topic) !== undefined;
+      return isRedrive ? redriven : undefined;
+    };
+}

@@ -254,6 +254,9 @@ function joined(writes: readonly JournalWrite[]): Pick<JournalWrite, 'position' 
 /**
  * Raises the checkpoint of a damaged log to the end that the journal proved durable. The next start
  * has no journal, and must still find the damage.
+ *
+ * Large commits pass the journal by, so the leader epochs of their records are unknown. The high
+ * watermark is lowered to a record whose epoch is known, as replicas compare their logs there.
  */
 export function raisedCheckpoint(
   checkpoint: LogCheckpoint | null,
@@ -264,11 +267,14 @@ export function raisedCheckpoint(
   if (last === undefined) return checkpoint;
   const epochs = new LeaderEpochs(checkpoint?.epochs);
   let endOffset = last.segmentBase;
+  const safeTo = checkpoint?.highWatermark ?? 0;
+  let knownSafeTo = Math.min(safeTo, checkpoint?.endOffset ?? 0);
   for (const { leaderEpoch, baseOffset, nextOffset } of writes
     .flatMap(({ chunks }) => chunks)
     .flatMap(splitBatches)) {
     epochs.learn(leaderEpoch, baseOffset);
     endOffset = nextOffset;
+    if (baseOffset < safeTo) knownSafeTo = Math.max(knownSafeTo, Math.min(safeTo, nextOffset));
   }
   const { segmentBase, position, bytes } = last;
   if (checkpoint !== null && checkpoint.endOffset >= endOffset) return checkpoint;
@@ -283,7 +289,7 @@ export function raisedCheckpoint(
     index: NO_INDEX,
     claimedTimes: checkpoint === null ? [] : checkpoint.claimedTimes,
     uncheckedBefore: checkpoint === null ? offset(0) : checkpoint.uncheckedBefore,
-    highWatermark: checkpoint?.highWatermark ?? offset(0),
+    highWatermark: offset(knownSafeTo),
     firstDirtyOffset: checkpoint?.firstDirtyOffset ?? offset(0),
     tombstonesFrom: checkpoint?.tombstonesFrom ?? offset(0),
     isClean: false,

@@ -1,8 +1,9 @@
+import { BatchView } from '../../../../src/records/batch-view.ts';
 import { describe, expect, it, vi } from 'vitest';
 import { decodeChecked, encodeChecked } from '../../../../src/log/format/checked-file.ts';
 import { NO_JOURNAL } from '../../../../src/log/format/journal-format.ts';
 import { inspectJournal } from '../../../../src/log/recovery/inspect-journal.ts';
-import { readJournal } from '../../../../src/log/recovery/journal-replay.ts';
+import { raisedCheckpoint, readJournal } from '../../../../src/log/recovery/journal-replay.ts';
 import { offset, topicId } from '../../../../src/model/ids.ts';
 import { epoch0, JOURNAL, LogWorld, makeBatch, ROOT, topicPartition } from '../log-world.ts';
 
@@ -380,5 +381,26 @@ describe('a missing journal', () => {
     expect(await rootOf(world)).not.toContain(PART);
     await world.crashAndOpen('power');
     expect(await world.readAll()).toHaveLength(4);
+  });
+});
+
+it.for([
+  [5, 5],
+  [15, 10],
+  [20, 10],
+  [21, 21],
+  [25, 21],
+  [31, 31],
+])('a damaged log with the high watermark %i vouches for its records up to %i', ([known, safe]) => {
+  // Offsets 10 to 19 and 21 to 29 went to the segment alone, in any epoch from 0 to 2.
+  const writes = [20, 30].map((at) => {
+    const batch = makeBatch({ keys: ['k'] });
+    new BatchView(batch, 0).assignOffset(at, 2);
+    return { segmentBase: 0, position: 0, bytes: batch.length, chunks: [batch] };
+  });
+  const checkpoint = { endOffset: 10, highWatermark: known, epochs: [{ epoch: 0, startOffset: 0 }] };
+  expect(raisedCheckpoint(checkpoint, {}, writes)).toMatchObject({
+    endOffset: 31,
+    highWatermark: safe,
   });
 });

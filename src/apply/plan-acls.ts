@@ -23,7 +23,7 @@ export function planAcls({ acls }: Declarations, state: ClusterState, pruned: Sc
   for (const [key, { at, acl }] of wanted) {
     const doubt = doubtAbout(acl);
     // A new denial that denies nothing is a warning of its step.
-    const isWarned = !existing.has(key) && acl.permission === 'deny' && doubtAboutName(acl);
+    const isWarned = !existing.has(key) && whyDeniesNothing(acl);
     if (doubt !== undefined && !isWarned) notes.add(`${at}: ${doubt}`);
     if (existing.has(key)) continue;
     if (acl.permission === 'deny' && acl.principal === state.caller)
@@ -41,6 +41,10 @@ export function planAcls({ acls }: Declarations, state: ClusterState, pruned: Sc
   }
   return { ...inOrder(steps), notes: [...notes] };
 }
+
+/** Only of topics is it known which names cannot exist. */
+export const whyDeniesNothing = (acl: Acl): string | undefined =>
+  acl.permission === 'deny' && acl.resource === 'topic' ? doubtAboutName(acl) : undefined;
 
 export function aclsAfter(steps: readonly Step[], before: readonly Acl[]): Acl[] {
   const byKey = new Map(before.map((acl) => [aclKey(acl), acl]));

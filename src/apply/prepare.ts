@@ -2,7 +2,6 @@ import { describesAll } from '../client/admin/describes-all.ts';
 import type { QueueSettings } from '../client/api/admin-queues.ts';
 import { VarveError } from '../client/errors.ts';
 import { endOfHoldText } from '../client/warnings.ts';
-import { doubtAboutName } from '../controller/access/acl-doubts.ts';
 import { type Acl, aclText, EVERY_USER } from '../model/acl.ts';
 import { nameList } from '../model/name-list.ts';
 import { counted } from '../model/quantities.ts';
@@ -16,6 +15,7 @@ import { lockedOutWorkers } from './locked-out-workers.ts';
 import { lostRights } from './lost-rights.ts';
 import { movedJobs } from './moved-jobs.ts';
 import { type Plan, planChanges } from './plan.ts';
+import { whyDeniesNothing } from './plan-acls.ts';
 import { ifSupported, readCluster } from './read-cluster.ts';
 import { type ClusterState, type Declarations, runningCopyOf } from './resources.ts';
 import { overrides, send, withLine } from './run-step.ts';
@@ -69,7 +69,8 @@ async function assess(asking: Asking, step: Step, state: ClusterState): Promise<
   if (isOfTopic(step)) {
     // A dead-letter topic that its queue has yet to create can only be validated as a new one.
     const isNew = step.action !== 'create-topic' && !topics.has(name);
-    const { impacts } = await planTopicSteps(asking, [isNew ? asCreation(step) : step]);
+    const queues = step.action === 'add-partitions' ? [...state.queues.values()] : [];
+    const { impacts } = await planTopicSteps(asking, [isNew ? asCreation(step) : step], { queues });
     return isNew ? [] : textsOf(impacts);
   }
   switch (step.action) {
@@ -115,7 +116,7 @@ const asCreation = (step: TopicStep): TopicStep => ({
 });
 
 function warningsOfDenial(acl: Acl, at?: string): string[] {
-  const doubt = doubtAboutName(acl);
+  const doubt = whyDeniesNothing(acl);
   if (doubt !== undefined) return [`${at}: this denial misses what it was meant for: ${doubt}`];
   return acl.principal === EVERY_USER
     ? [`this denial also applies to you, unless you are a super user: ${aclText(acl)}`]

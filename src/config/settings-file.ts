@@ -12,7 +12,8 @@ export async function readSettingsFile(
   path: string,
   text: string,
 ): Promise<Map<string, GivenSetting>> {
-  const root = await parse(path, text, (at) => new SettingError('file', at.problem, originOf(at)));
+  const invalid = (at: Mistake): Error => new SettingError('file', at.problem, originOf(at));
+  const root = await parse(path, text, invalid, true);
   if (root.content !== null && !(root.content instanceof Map))
     throw new SettingError('file', 'has no settings, give key: value lines', originOf(root));
   const given = new Map<string, GivenSetting>();
@@ -41,11 +42,12 @@ async function parse(
   path: string,
   text: string,
   invalid: (mistake: Mistake) => Error,
+  joinsMaps = false,
 ): Promise<Value> {
   // Loaded only when there is a file, as it takes longer than the start of a broker.
   const { Mistake, parseYaml } = await import('./yaml-value.ts');
   try {
-    return parseYaml(path, text);
+    return parseYaml(path, text, joinsMaps);
   } catch (error) {
     throw error instanceof Mistake ? invalid(error) : error;
   }

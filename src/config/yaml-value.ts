@@ -183,9 +183,10 @@ function hasTooManyValues(text: string): boolean {
 /**
  * Parses a YAML or JSON file, with anchors and merge keys. All files of Varve go through it.
  *
+ * @param joinsMaps a key may stand twice if both values are maps, as in a file made of fragments
  * @throws Mistake
  */
-export function parseYaml(path: string, source: Uint8Array | string): Value {
+export function parseYaml(path: string, source: Uint8Array | string, joinsMaps = false): Value {
   const lineCounter = new LineCounter();
   // The library's search for repeated keys, and for the anchor of an alias, takes quadratic time.
   const options = { lineCounter, prettyErrors: false, schema: 'failsafe', uniqueKeys: false };
@@ -204,7 +205,9 @@ export function parseYaml(path: string, source: Uint8Array | string): Value {
     return { at: `${path}:${line}`, column };
   };
   const wrongAt = ({ at, column }: Place, problem: string) => new Mistake(at, problem, column);
-  const error = document.errors[0] ?? document.warnings[0];
+  // Whoever reads a scalar gives it its type, so these two tags change nothing.
+  const warning = document.warnings.find(({ message }) => !/2002:(int|bool)$/.test(message));
+  const error = document.errors[0] ?? warning;
   if (error !== undefined) {
     const [pattern, advice] = PASTED.find(([each]) => each.test(text)) ?? [];
     const hint = pattern ? `. ${placeAt(text.search(pattern)).at} has ${advice}` : '';
@@ -244,10 +247,7 @@ export function parseYaml(path: string, source: Uint8Array | string): Value {
     for (const { key, value } of node.items) {
       const ofKey = key === null ? place : placeAt(key.range[0]);
       if (!isScalar(key)) throw wrongAt(ofKey, 'a key must be a plain text');
-      const earlier = own.get(key.source);
-      if (earlier !== undefined)
-        throw wrongAt(ofKey, `${shown(key.source)} is already at ${earlier.at}`);
-      own.set(key.source, convert(key.source, ofKey, value, depth));
+      add(own, convert(key.source, ofKey, value, depth));
     }
     const merged = own.get('<<');
     if (merged === undefined) return own;
@@ -255,6 +255,17 @@ export function parseYaml(path: string, source: Uint8Array | string): Value {
     for (const source of Array.isArray(merged.content) ? merged.items() : [merged])
       for (const entry of source.entries()) if (!own.has(entry.name)) own.set(entry.name, entry);
     return own;
+  }
+
+  function add(map: Map<string, Value>, entry: Value): void {
+    const { name, content } = entry;
+    const earlier = map.get(name);
+    if (earlier === undefined) return void map.set(name, entry);
+    if (!(joinsMaps && earlier.content instanceof Map && content instanceof Map))
+      entry.fail(`${shown(name)} is already at ${earlier.at}`);
+    const joined = new Map(earlier.content);
+    for (const each of content.values()) add(joined, each);
+    map.set(name, new Value(name, earlier, joined));
   }
 
   return convert('the file', { at: `${path}:1`, column: 1 }, document.contents, 0);

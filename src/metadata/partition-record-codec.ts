@@ -9,7 +9,8 @@ import type {
 import { NO_NODES, NONE, readCount, readNodes, readTopicId, writeNodes } from './record-fields.ts';
 
 /**
- * The fields of `partition` and `partition-change` records; `metadata-record-codec.ts` lists them.
+ * The fields of `partition` and `partition-change` records.
+ *
  * Version 2 adds eligible replicas and moves. Records without those are written in version 1, so
  * that nodes that know only metadata version 2 can read them. Version 3 of `partition` adds
  * `transactionsFrom`, and version 4 `uncleanEpoch`. Version 3 of `partition-change` says that the

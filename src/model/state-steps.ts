@@ -31,7 +31,7 @@ export const STATE_STEPS: Readonly<Record<StepName, StateStep>> = {
   stopLargeGroups: { full: 1.1, own: 0.04, minBytes: MIB / 4 },
   /** Only a follower or a start gets this far, as neither can refuse. */
   parkProducers: { full: 1.15, own: 0.25, minBytes: MIB },
-  stopSmallGroups: { full: 1.2, own: 0.25, minBytes: MIB / 4 },
+  stopSmallGroups: { full: 1.18, own: 0.04, minBytes: MIB / 4 },
   /** Last, so that what has filled a node fits into it again. */
   leaveShardsUnloaded: { full: 1.2, own: 0.04, minBytes: MIB },
 };

@@ -1,5 +1,6 @@
 import { BRIEFLY, orNothing } from '../client/admin/briefly.ts';
 import type { Admin } from '../client/api/admin.ts';
+import type { QueueSettings } from '../client/api/admin-queues.ts';
 import type { CreatedTopic } from '../client/api/admin-topics.ts';
 import type { CallOptions, Outcome, ValidateOption } from '../client/api/calls.ts';
 import { DEDUPLICATION_WINDOW } from '../model/deduplication.ts';
@@ -47,28 +48,39 @@ export interface TopicPlan {
   run(): Promise<TopicOutcome & { readonly advice: readonly Impact[] }>;
 }
 
+/** How a front end differs. */
+export interface TopicPlanOptions {
+  /** Makes and validates the changes, if that is not `asking.admin`. */
+  readonly admin?: Admin;
+  /** All queues, if the caller has them. Otherwise a failure to list them costs their warnings. */
+  readonly queues?: readonly QueueSettings[];
+  /** Throws if some of the partitions of a step have failed. By default the first error. */
+  readonly checkMoves?: (moves: readonly Outcome<unknown>[]) => unknown;
+}
+
 /**
  * Orders, validates and assesses changes of topics, for the command, the console and `apply`. It
- * changes nothing, and rejects if the cluster would refuse a step.
- *
- * @param admin makes and validates the changes, if that is not `asking.admin`
+ * changes nothing, and rejects if the cluster would refuse a step on the topic as it is now.
  */
 export async function planTopicSteps(
   asking: Asking,
   wanted: readonly TopicStep[],
-  admin: Admin = asking.admin,
+  { admin = asking.admin, queues, checkMoves }: TopicPlanOptions = {},
 ): Promise<TopicPlan> {
   const steps = inOrder(wanted);
   const call = { ...(asking.signal && { signal: asking.signal }) };
   const sendAll = async (validateOnly: boolean): Promise<TopicOutcome> => {
     const outcome = {};
     for (const step of steps)
-      Object.assign(outcome, await sendTopicStep(admin, step, { ...call, validateOnly }));
+      Object.assign(
+        outcome,
+        await sendTopicStep(admin, step, { ...call, validateOnly }, checkMoves),
+      );
     return outcome;
   };
   const preview = await sendAll(true);
   const impacts: Impact[] = [];
-  for (const step of steps) impacts.push(...(await impactsOf(asking, step, preview)));
+  for (const step of steps) impacts.push(...(await impactsOf(asking, step, preview, queues)));
   return {
     preview,
     impacts,
@@ -98,6 +110,9 @@ export function inOrder<Step extends TopicStep>(steps: readonly Step[]): Step[] 
 
 const RANKS = { 'create-topic': 0, 'add-partitions': 2, 'change-replicas': 4 } as const;
 
+export const impactsOfCreation = (asking: Asking, name: string, set: Settings): Promise<Impact[]> =>
+  compressionImpacts(asking, name, set);
+
 /** For a topic that was just created with these settings. */
 export const adviceOn = async (asking: Asking, name: string, set: Settings): Promise<Impact[]> =>
   (await tierImpacts(asking, name, { set })).filter(({ deletes }) => !deletes);
@@ -111,6 +126,7 @@ export async function sendTopicStep(
   admin: Admin,
   step: TopicStep,
   call: CallOptions & ValidateOption,
+  checkMoves: TopicPlanOptions['checkMoves'] = succeeded,
 ): Promise<TopicOutcome> {
   const { name } = step;
   switch (step.action) {
@@ -127,7 +143,9 @@ export async function sendTopicStep(
       return {};
     case 'change-replicas': {
       const topics = [{ topic: name, replicationFactor: step.to }];
-      return { moves: succeeded(await admin.reassignPartitions({ topics }, call)) };
+      const moves = await admin.reassignPartitions({ topics }, call);
+      checkMoves(moves);
+      return { moves };
     }
   }
 }
@@ -136,19 +154,18 @@ async function impactsOf(
   asking: Asking,
   step: TopicStep,
   { moves = [] }: TopicOutcome,
+  queues: TopicPlanOptions['queues'],
 ): Promise<Impact[]> {
   const { name } = step;
   switch (step.action) {
     case 'create-topic':
-      return await compressionImpacts(asking, name, step.set);
+      return await impactsOfCreation(asking, name, step.set);
     case 'configure-topic':
       return await topicSettingImpacts(asking, name, step);
     case 'add-partitions': {
       const limits = { ...BRIEFLY, ...(asking.signal && { signal: asking.signal }) };
-      return impactsOfAddingPartitions(
-        name,
-        (await orNothing(asking.admin.listQueues(limits))) ?? [],
-      );
+      const all = queues ?? (await orNothing(asking.admin.listQueues(limits)));
+      return impactsOfAddingPartitions(name, all ?? []);
     }
     case 'change-replicas':
       return await moveImpacts(asking, moves);

@@ -84,7 +84,7 @@ interface Pending {
   readonly batchId: BatchId | undefined;
   /** Of the budget, for batches that have grown in their conversion. */
   takenBytes: number;
-  /** As in `Converted`. */
+  /** The first batch's records as its conversion has decompressed them, so the log need not again. */
   content: Uint8Array | undefined;
   onFinished: Verdict['onFinished'];
 }

@@ -41,7 +41,7 @@ async function findDeleted(admin: Admin, name: string, id: string): Promise<Dele
 }
 
 const plan = ({ asking, admin }: Session, step: TopicStep): Promise<TopicPlan> =>
-  planTopicSteps(asking, [step], admin);
+  planTopicSteps(asking, [step], { admin, checkMoves: succeeded });
 
 const doneText = (done: string, { snapshots, warning }: Dependants): string =>
   `${done}${snapshots ? `, with ${snapshots}` : ''}.${warning ? ` Warning: ${warning}.` : ''}`;

@@ -62,8 +62,11 @@ function withTypes(given: unknown): FirstAccess | null {
   const { revision, grants } = given;
   if (typeof revision === 'string') given['revision'] = Number(revision);
   for (const grant of Array.isArray(grants) ? grants.filter(isMap) : [])
-    for (const flag of ['admin', 'cluster', 'deny'])
-      if (/^(true|false)$/i.test(`${grant[flag]}`)) grant[flag] = /true/i.test(`${grant[flag]}`);
+    for (const flag of ['admin', 'cluster', 'deny']) {
+      const text = grant[flag];
+      if (typeof text === 'string' && /^(true|false)$/i.test(text))
+        grant[flag] = /true/i.test(text);
+    }
   return given;
 }
 

@@ -51,6 +51,12 @@ test('aliases work, and every reader keeps a number as it is written', async () 
   expect(await readYaml('access.file', 'access.yaml', text)).toEqual({ a, c, '007': '1e3' });
 });
 
+test('a section may stand twice, but no setting', async () => {
+  const text = 'a:\n  b: { c: 1 }\nd: !!int 2\na:\n  b: { e: 3 }\n';
+  expect(await read(text)).toEqual({ 'a.b.c': '1', 'a.b.e': '3', d: '2' });
+  await expect(read(`${text}a: { b: { c: 4 } }`)).rejects.toThrow('"c" is already at varve.yaml:2');
+});
+
 test('a file without settings is fine', async () => {
   expect(await read('')).toEqual({});
   expect(await read('# nothing yet\n')).toEqual({});

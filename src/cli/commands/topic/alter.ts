@@ -5,6 +5,7 @@ import { addItem, addKeyValue, wholeNumber } from '../../arguments/option-values
 import { withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
+import { throwIfAnyFailed } from '../../output/outcomes.ts';
 import { askingOf, warnOfImpact } from '../../warnings/warn-of-impact.ts';
 
 export function addAlter(noun: Command, context: CommandContext): void {
@@ -33,7 +34,9 @@ export function addAlter(noun: Command, context: CommandContext): void {
     if (replicationFactor !== undefined)
       steps.push({ action: 'change-replicas', name, to: replicationFactor });
     await withAdmin(context, options, async (admin) => {
-      const plan = await planTopicSteps(askingOf(admin, context), steps);
+      const plan = await planTopicSteps(askingOf(admin, context), steps, {
+        checkMoves: (moves) => throwIfAnyFailed(moves, context.errors),
+      });
       const warned = await warnOfImpact(plan.impacts, options, context);
       if (!dryRun) await plan.run();
       return {

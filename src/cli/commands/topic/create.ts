@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
-import type { CreatedTopic } from '../../../client/main.ts';
-import { compressionImpacts } from '../../../operations/assess-impact.ts';
-import { adviceOn, planTopicSteps } from '../../../operations/topic-plan.ts';
+import type { Admin, CreatedTopic } from '../../../client/main.ts';
+import { adviceOn, impactsOfCreation } from '../../../operations/topic-plan.ts';
 import { addAdminOptions, type OptionsOf } from '../../arguments/declare.ts';
 import { addKeyValue, wholeNumber } from '../../arguments/option-values.ts';
 import type { KeyIndex } from '../../cluster/keyed-topics.ts';
@@ -28,14 +27,10 @@ export function addCreate(noun: Command, context: CommandContext): void {
     "number of partitions (default: the broker's)",
   );
   addAdminOptions(create).action((name, options) =>
-    withAdmin(context, options, async (admin) => {
-      const { partitions: partitionCount, replicationFactor, config: set = {} } = options;
-      const plan = await planTopicSteps(askingOf(admin, context), [
-        { action: 'create-topic', name, partitionCount, replicationFactor, set },
-      ]);
-      const { created, advice } = await plan.run();
-      await warnOfImpact([...plan.impacts, ...advice], { yes: true }, context);
-      return resultOf(`created topic ${name}`, created!);
+    withAdmin(context, options, async (admin, call) => {
+      const topic = await admin.createTopic({ name, ...specOf(options) }, call);
+      await warnOfSettings(admin, name, options, context);
+      return resultOf(`created topic ${name}`, topic);
     }),
   );
 }
@@ -63,15 +58,25 @@ export function addKeyedCreate(
       const topic = await (kind === 'events'
         ? admin.createEventStore(name, { ...spec, snapshots })
         : admin.createTable(name, spec));
-      const asking = askingOf(admin, context);
-      const impacts = [
-        ...(await compressionImpacts(asking, name, config)),
-        ...(await adviceOn(asking, name, config)),
-      ];
-      await warnOfImpact(impacts, { yes: true }, context);
+      await warnOfSettings(admin, name, options, context);
       return resultOf(`topic ${name} is ready`, topic);
     });
   });
+}
+
+/** A creation waits for no confirmation, so the warnings of its plan can follow it. */
+async function warnOfSettings(
+  admin: Admin,
+  name: string,
+  { config = {} }: CreateOptions,
+  context: CommandContext,
+): Promise<void> {
+  const asking = askingOf(admin, context);
+  const impacts = [
+    ...(await impactsOfCreation(asking, name, config)),
+    ...(await adviceOn(asking, name, config)),
+  ];
+  await warnOfImpact(impacts, { yes: true }, context);
 }
 
 const specOf = ({ partitions, replicationFactor, config = {} }: CreateOptions) => ({

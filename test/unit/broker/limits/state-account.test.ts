@@ -132,7 +132,7 @@ test('groups that exist stop growing on a full node, the small ones last', async
   expect(await errorOf('large', 'wide', 'short')).toBeUndefined();
   expect((await errorOf('large', 'wide', LONG_NAME)).code).toBe('OFFSET_METADATA_TOO_LARGE');
   expect(await errorOf('small', 'new')).toBeUndefined();
-  fillTo(1.21);
+  fillTo(1.19);
   expect((await failure(commit('tiny', 'new'))).message).toContain('no memory for more offsets');
 });
 

@@ -4,6 +4,7 @@ import { topicByName } from '../../../src/metadata/image.ts';
 import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
+import { hasTinyBudget } from '../cluster/tiny-budgets.ts';
 import { Caller } from '../whole/caller.ts';
 import { Company, readTopic, STRINGS, Violated, WRITE_MS } from '../whole/company.ts';
 import { drawStrings } from '../whole/serializers.ts';
@@ -200,7 +201,12 @@ export class TenantLoad implements ClusterLoad {
       tenant.running--;
       owed.delete(nameOf(job));
     });
-    await company.until('every webhook is handled', () => owed.size === 0);
+    // A full node runs one job of a partition at a time, so each step has its own deadline.
+    const step = hasTinyBudget(world) ? 500 : owed.size;
+    while (owed.size > 0) {
+      const left = Math.max(0, owed.size - step);
+      await company.until('every webhook is handled', () => owed.size <= left);
+    }
     await queue.close();
     await done;
   }

@@ -122,6 +122,8 @@ export class Company {
     const { world } = this;
     let sinceMs = world.nowMs;
     for (let waitMs = 20; ; waitMs = Math.min(2 * waitMs, 500)) {
+      // A look that began in the storm may have taken any time.
+      const wasHealed = world.isHealed;
       let found: Violation[];
       try {
         found = await look();
@@ -130,7 +132,7 @@ export class Company {
         found = [{ checker: 'calls are answered', problem: String(error) }];
       }
       if (found.length === 0) return;
-      if (!world.isHealed) sinceMs = world.nowMs;
+      if (!wasHealed) sinceMs = world.nowMs;
       if (world.nowMs - sinceMs > MAX_WAIT_MS) this.report(found);
       if (this.violations.length > 0) throw new Violated();
       await this.pause(waitMs);

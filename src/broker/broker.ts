@@ -100,6 +100,7 @@ export class Broker {
   async leave(maxWaitMs: number): Promise<void> {
     await this.services.queues.drain();
     await this.#lifecycle?.leave(maxWaitMs);
+    await this.services.replicas.whenHandedOver();
   }
 
   /**

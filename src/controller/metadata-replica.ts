@@ -19,11 +19,12 @@ import { hasDiverged } from '../metadata/other-history.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { LeaderEpoch, NodeId } from '../model/ids.ts';
 import type { MetadataMachine } from '../quorum/metadata-quorum.ts';
-import type { SnapshotSource } from '../quorum/quorum-driver.ts';
+import type { LogChecksums, SnapshotSource } from '../quorum/quorum-driver.ts';
 import { decodeRecords } from '../quorum/quorum-entry.ts';
 import type { Configuration, Member } from '../raft/configuration.ts';
 import type { RoleName } from '../raft/effects.ts';
 import type { Entry, SnapshotMeta } from '../raft/entry.ts';
+import { logChecksums } from './log-checksums.ts';
 
 /** The most requests that wait for a commit. Further ones are answered with BROKER_OVERLOADED. */
 const MAX_WAITING = 10_000;
@@ -49,6 +50,7 @@ const shard: Shard<MetadataImage, MetadataRecord> = {
  * also writes metadata here, once it has applied all entries up to its election.
  */
 export class MetadataReplica implements MetadataMachine {
+  readonly checksums: LogChecksums = logChecksums;
   readonly #log: ShardLog;
   readonly #identity: ClusterIdentity;
   readonly #listeners = new Set<CommitListener<MetadataImage>>();

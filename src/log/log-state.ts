@@ -4,10 +4,11 @@ import { DerivedStates } from './derived/derived-states.ts';
 import { DerivedProducers } from './derived/producers/derived-producers.ts';
 import type { ProducerStates } from './derived/producers/producer-states.ts';
 import type { TransactionIndex } from './derived/producers/transaction-index.ts';
-import { type DurablePoint, type LogCheckpoint, localStartOf } from './format/checkpoints.ts';
+import type { LogCheckpoint } from './format/checkpoints.ts';
 import type { EvictedPart } from './format/evicted-part.ts';
 import { type EpochStart, LeaderEpochs } from './format/leader-epochs.ts';
 import type { LogIdentity } from './log-identity.ts';
+import { LogOffsets } from './log-offsets.ts';
 import type { LogShared } from './log-shared.ts';
 import { AbortedBatches } from './read/aborted-batches.ts';
 import { LogTail, type TailCache } from './read/tail-cache.ts';
@@ -31,50 +32,19 @@ export interface LogContent {
   readonly folderIsFree?: Promise<void>;
 }
 
-/**
- * The state of one log, shared by the classes that make it up.
- *
- *     log start <= durable end <= log end, and log start <= flushed offset <= log end
- */
-export class LogState {
+/** The state of one log, shared by the classes that make it up: its offsets, and all the rest. */
+export class LogState extends LogOffsets {
   /** In order of offsets; the last one is active. Empty before the first append. */
   readonly segments: Segment[];
   readonly epochs: LeaderEpochs;
   /** See `Log.markEpoch`. */
-  marker: EpochStart | undefined;
+  epochMarker: EpochStart | undefined;
   readonly tail: LogTail;
   derived: DerivedStates;
   config: TopicLogConfig;
   corrupt: CorruptLog | null;
-  /** The first offset for readers. It rises only after the checkpoints have it durably. */
-  logStartOffset: Offset;
-  /** The log start for the next checkpoints. `logStartOffset` follows when they are durable. */
-  checkpointedStartOffset: Offset;
-  /** See `LogCheckpoint`; 0 if the log has evicted nothing. */
-  evictedTo: Offset;
-  logEndOffset: Offset;
-  flushedOffset: Offset;
-  /** `null` while the log has no folder. */
-  durable: DurablePoint | null;
-  /** Exclusive. Everything below is durable, in the files or in the commit journal. */
-  journaledOffset: Offset;
-  /** See `LogCheckpoint`. */
-  uncheckedBefore: Offset;
-  highWatermark: Offset;
   /** See `Log.transactionsFrom`. Until the metadata say otherwise, every transaction counts. */
   transactionsFrom: LeaderEpoch | null = 0 as LeaderEpoch;
-  /** Everything before this offset was compacted. */
-  firstDirtyOffset: Offset;
-  /** The log has every tombstone from this offset on. Earlier ones may be gone. */
-  tombstonesFrom: Offset;
-  /** See `Log.compactingTo`. */
-  compactingTo = 0;
-  /** How often tombstones were dropped since the log was opened. */
-  tombstoneDrops = 0;
-  /** Counts truncations of the end. A result from an earlier generation is void. */
-  generation = 0;
-  /** The end of the log is being truncated, and the files do not match the segments yet. */
-  isTruncating = false;
   /** Bytes appended since the last snapshot of the derived state; infinite to force one. */
   bytesSinceSnapshot = 0;
   /** The files are closed. Another log may use their names by now. */
@@ -83,33 +53,18 @@ export class LogState {
   isDamaged = false;
 
   constructor({ recovered, corrupt }: LogContent, config: TopicLogConfig, cache: TailCache) {
-    const endOffset = recovered.durable?.endOffset ?? recovered.logStartOffset;
+    super(recovered);
     this.segments = recovered.segments;
     this.epochs = recovered.epochs;
-    this.marker = recovered.marker;
+    this.epochMarker = recovered.marker;
     this.derived = recovered.derived;
     this.config = config;
     this.corrupt = corrupt ?? null;
-    this.tail = new LogTail(cache, endOffset);
-    this.logStartOffset = recovered.logStartOffset;
-    this.checkpointedStartOffset = recovered.logStartOffset;
-    this.evictedTo = recovered.evictedTo;
-    this.logEndOffset = endOffset;
-    this.flushedOffset = endOffset;
-    this.durable = recovered.durable;
-    this.journaledOffset = endOffset;
-    this.uncheckedBefore = recovered.uncheckedBefore;
-    this.highWatermark = recovered.highWatermark;
-    this.firstDirtyOffset = recovered.firstDirtyOffset;
-    this.tombstonesFrom = recovered.tombstonesFrom;
+    this.tail = new LogTail(cache, this.logEndOffset);
   }
 
   get active(): Segment | undefined {
     return this.segments.at(-1);
-  }
-
-  get localStartOffset(): Offset {
-    return localStartOf(this);
   }
 
   /** Whether the log has this record only in the bucket. */
@@ -214,7 +169,7 @@ export class LogState {
       segmentCount: segments.length,
       totalBytes: this.sizeInBytes,
       epochs: epochs.entries.filter((entry) => entry.startOffset <= durable.endOffset),
-      marker: this.marker,
+      marker: this.epochMarker,
     };
   }
 

@@ -58,13 +58,12 @@ export type { AppendOrigin, AppendOutcome } from './write/log-appender.ts';
  * The log of one partition on this broker: segments of record batches. The last segment is active.
  *
  * Appends change the state in memory synchronously. The `LogWriter` takes the bytes to disk.
- *
- *     logStartOffset <= localStartOffset <= flushedOffset <= logEndOffset
+ * `LogOffsets` shows how far they have come.
  */
 export class Log {
   readonly topicPartition: TopicPartition;
   readonly topicId: TopicId;
-  /** Called after `flushedOffset` has risen, or a marker has become durable. */
+  /** Called after `flushedOffset` has risen, or an epoch marker has become durable. */
   onFlushed: (flushedOffset: Offset) => void = () => {};
   /** Called after `logStartOffset` has risen durably. */
   onStartRaised: () => void = () => {};
@@ -90,7 +89,7 @@ export class Log {
   #isClean = false;
   #isStray = false;
   #rewrites = 0;
-  /** The marker that is on its way to the disk. */
+  /** The epoch marker that is on its way to the disk. */
   #unsavedMarker: EpochStart | undefined;
 
   constructor(
@@ -204,9 +203,10 @@ export class Log {
     return this.#state.highWatermark;
   }
 
-  set highWatermark(highWatermark: Offset) {
-    this.#state.highWatermark = highWatermark;
-    this.#state.transactions.passed(highWatermark);
+  /** Raises the high watermark to an offset of the log. Only a truncation lowers it. */
+  commitTo(highWatermark: Offset): void {
+    this.#state.committed(highWatermark);
+    this.#state.transactions.passed(this.#state.highWatermark);
   }
 
   /**
@@ -345,7 +345,7 @@ export class Log {
   }
 
   /**
-   * Stores a marker, which says that this log has all records with which a leader began its epoch.
+   * Stores an epoch marker: it says that this log has all records with which a leader began its epoch.
    * It takes no offset, and ranks the log in an election as a record of that epoch would. Does
    * nothing unless the log is flushed exactly to `startOffset`: beyond it, it has such a record.
    */
@@ -354,7 +354,7 @@ export class Log {
     if (state.flushedOffset !== startOffset || this.#isMarked(epoch)) return;
     if (state.isTruncating || this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null) return;
     const marker = { epoch, startOffset };
-    state.marker = marker;
+    state.epochMarker = marker;
     this.#unsavedMarker = marker;
     this.#shared.checkpoints.save().then(
       () => {
@@ -367,21 +367,20 @@ export class Log {
     );
   }
 
-  /** Whether the flushed part of the log ends with a durable marker of this leader epoch. */
-  hasMarker(epoch: LeaderEpoch): boolean {
-    const { marker } = this.#state;
-    return this.#isMarked(epoch) && marker !== this.#unsavedMarker;
+  /** Whether the flushed part of the log ends with a durable epoch marker of this leader epoch. */
+  hasEpochMarker(epoch: LeaderEpoch): boolean {
+    return this.#isMarked(epoch) && this.#state.epochMarker !== this.#unsavedMarker;
   }
 
   #isMarked(epoch: LeaderEpoch): boolean {
-    const { marker, flushedOffset } = this.#state;
-    return marker?.epoch === epoch && marker.startOffset === flushedOffset;
+    const { epochMarker, flushedOffset } = this.#state;
+    return epochMarker?.epoch === epoch && epochMarker.startOffset === flushedOffset;
   }
 
-  /** The leader epoch of a marker that no record follows. */
+  /** The leader epoch of an epoch marker that no record follows. */
   get markerEpoch(): LeaderEpoch | undefined {
-    const { marker, logEndOffset } = this.#state;
-    return marker?.startOffset === logEndOffset ? marker.epoch : undefined;
+    const { epochMarker, logEndOffset } = this.#state;
+    return epochMarker?.startOffset === logEndOffset ? epochMarker.epoch : undefined;
   }
 
   /**
@@ -652,14 +651,13 @@ export class Log {
       return;
     }
     assert(target >= state.localStartOffset, 'a log is not truncated before its start');
-    this.#state.isTruncating = true;
-    state.generation++;
-    this.#endAt(target);
+    state.truncating(target);
+    state.tail.truncateTo(target);
     await this.writer.run(async () => {
       // Even the batches that go next are written first, so that files and memory agree.
       await this.writer.drain();
       await this.#truncateEnd(target);
-      this.#state.isTruncating = false;
+      state.truncated(state.corrupt === null);
     });
   }
 
@@ -677,8 +675,7 @@ export class Log {
     const refusal = this.#refusal(Errors.KAFKA_STORAGE_ERROR);
     if (refusal !== null) throw new StorageError(refusal.detail);
     const state = this.#state;
-    this.#state.isTruncating = true;
-    state.generation++;
+    state.truncating(state.logEndOffset);
     await this.writer.run(async () => {
       // None of the queued batches stays, but the flusher and the journal must forget them.
       await this.writer.drain();
@@ -687,7 +684,7 @@ export class Log {
       if (this.#isClosed) await state.derived.stop();
       else state.derived.start(this);
       await this.writer.flushDurably();
-      this.#state.isTruncating = false;
+      state.truncated(true);
     });
   }
 
@@ -728,11 +725,7 @@ export class Log {
         // them.
         await this.#trimmer.raiseStart(this.#state.logStartOffset);
         const snapshot = derived.snapshot();
-        this.#state.durable = await this.writer.disk.closeCleanly(
-          active,
-          epochs.format(),
-          snapshot,
-        );
+        this.#state.synced(await this.writer.disk.closeCleanly(active, epochs.format(), snapshot));
         this.#isClean = true;
       }
       await this.writer.release();
@@ -784,7 +777,6 @@ export class Log {
         target,
         this.#state.config.indexIntervalBytes,
       );
-      this.#endAt(endOffset);
       const { baseOffset: segmentBase, syncedBytes: position } = this.#state.active!;
       this.writer.flushed(endOffset, { endOffset, segmentBase, position });
     } catch (error) {
@@ -793,14 +785,6 @@ export class Log {
       // The log now ends somewhere between its old and its new end.
       this.#state.corrupt = { problem: error.message, checkpoint: this.checkpoint() };
     }
-  }
-
-  #endAt(endOffset: Offset): void {
-    const state = this.#state;
-    state.logEndOffset = endOffset;
-    if (state.flushedOffset > endOffset) state.flushedOffset = endOffset;
-    if (state.journaledOffset > endOffset) state.journaledOffset = endOffset;
-    state.tail.truncateTo(endOffset);
   }
 
   /** @param error the error of a damaged log */

@@ -471,6 +471,8 @@ function changes(
       });
     case 'backup':
       return { backupMs: record.timeMs };
+    case 'log-checksum':
+      return {};
     case 'restore-epoch':
       return { restoreEpoch: record.epoch };
     case 'standby': {

@@ -368,8 +368,15 @@ export interface ProducerIdsRecord {
   readonly nextProducerId: ProducerId;
 }
 
+/** Ends a snapshot, with the checksum of the log that it replaces. It changes nothing. */
+export interface LogChecksumRecord {
+  readonly type: 'log-checksum';
+  readonly checksum: number;
+}
+
 /** One change of the metadata of the cluster. */
 export type MetadataRecord =
+  | LogChecksumRecord
   | ClusterRecord
   | RegisterBrokerRecord
   | BrokerChangeRecord

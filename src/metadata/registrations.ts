@@ -1,5 +1,5 @@
 import type { NodeId } from '../model/ids.ts';
-import { decodeMetadataRecord, isRegistration } from './metadata-record-codec.ts';
+import { decodeMetadataRecord, isRecordOf } from './metadata-record-codec.ts';
 import type { RegisterBrokerRecord } from './metadata-records.ts';
 
 /** The newest registration of each broker in encoded records. */
@@ -8,7 +8,7 @@ export function lastRegistrations(
 ): Map<NodeId, RegisterBrokerRecord> {
   const last = new Map<NodeId, RegisterBrokerRecord>();
   for (const bytes of records) {
-    if (!isRegistration(bytes)) continue;
+    if (!isRecordOf('register-broker', bytes)) continue;
     const record = decodeMetadataRecord(bytes);
     if (record.type === 'register-broker') last.set(record.nodeId, record);
   }

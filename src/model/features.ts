@@ -25,10 +25,11 @@ export interface FeatureRange {
  * bucket.
  * 7. Replicas store the start of a leader epoch before it has records, and partitions remember
  * their last unclean election. Brokers can be marked as degraded. Topics have a kind.
+ * 8. Snapshots keep a checksum of the log that they replace.
  */
 export const METADATA_VERSION = 'metadata.version';
 
-export const NEWEST_LEVEL = 7;
+export const NEWEST_LEVEL = 8;
 
 /** The levels that this version of Varve knows. */
 export const supportedFeatures: readonly FeatureRange[] = [
@@ -127,6 +128,9 @@ export const DEDUPLICATION_LEVEL = 7;
 
 /** From this level on, setting a topic's `compression.type` takes effect. */
 export const COMPRESSION_LEVEL = 7;
+
+/** From this level on, the metadata log has a running checksum. */
+export const LOG_CHECKSUMS_LEVEL = 8;
 
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;

@@ -6,7 +6,7 @@ import { ApiError, Errors } from '../model/errors.ts';
 import type { LeaderEpoch } from '../model/ids.ts';
 import type { Member, MembershipChange } from '../raft/configuration.ts';
 import type { Outcome, RaftEffect, RefusalReason, RoleName } from '../raft/effects.ts';
-import type { Entry, Position, SnapshotMeta } from '../raft/entry.ts';
+import type { Entry, NextChecksum, Position, SnapshotMeta } from '../raft/entry.ts';
 import type { RaftMessage } from '../raft/messages.ts';
 import type { RaftConfig } from '../raft/raft-config.ts';
 import { RaftNode, type RaftStatus } from '../raft/raft-node.ts';
@@ -37,11 +37,20 @@ export interface PeerNetwork {
   expel?(member: Member): void;
 }
 
+/** The running checksum of the log. A snapshot keeps it as its last record. */
+export interface LogChecksums {
+  readonly after: NextChecksum;
+  toRecord(checksum: number): Uint8Array;
+  /** Undefined for any other record. */
+  fromRecord(record: Uint8Array): number | undefined;
+}
+
 /**
  * The state machine that the log is replayed into. All calls are synchronous, and an exception is
  * final.
  */
 export interface StateMachine {
+  readonly checksums?: LogChecksums;
   /** Applies committed entries, in order and each once in the life of the process. */
   apply(entries: readonly Entry[]): void;
   /** Replaces the whole state with this one. */
@@ -134,7 +143,12 @@ export class QuorumDriver {
     this.#deps = deps;
     this.#start = start;
     const { random, timers, machine } = deps;
-    this.#node = new RaftNode(options.self, options.raft, start, () => random.uint32() / 2 ** 32);
+    this.#node = new RaftNode(
+      options.self,
+      { ...options.raft, nextChecksum: machine.checksums?.after },
+      withChecksum(start, machine.checksums),
+      () => random.uint32() / 2 ** 32,
+    );
     this.#snapshotIndex = start.snapshot?.last.index ?? 0;
     this.#applying = new ApplyQueue(this.#snapshotIndex, timers, machine, {
       onApplied: (index) => this.#applied(index),
@@ -453,9 +467,11 @@ export class QuorumDriver {
     this.#isMakingSnapshot = true;
     const isWanted = () => !this.#isOver && this.#snapshotIndex === meta.last.index;
     try {
-      const { timers } = this.#deps;
-      const { index: lastIndex, epoch } = meta.last;
+      const { timers, machine } = this.#deps;
+      const { index: lastIndex, epoch, checksum } = meta.last;
       const records = await collectInSlices(source.records(), timers, isWanted);
+      if (checksum !== undefined && machine.checksums)
+        records?.push(machine.checksums.toRecord(checksum));
       const chunks =
         records &&
         (await collectInSlices(snapshotChunks({ lastIndex, epoch, records }), timers, isWanted));
@@ -550,6 +566,13 @@ export class QuorumDriver {
     this.#leader = null;
     this.#deps.machine.onRoleChange('follower', this.#node.status.epoch, null);
   }
+}
+
+function withChecksum(start: StartState, checksums: LogChecksums | undefined): StartState {
+  const { snapshot, records } = start;
+  const checksum = records.length > 0 ? checksums?.fromRecord(records.at(-1)!) : undefined;
+  if (snapshot === null || checksum === undefined) return start;
+  return { ...start, snapshot: { ...snapshot, last: { ...snapshot.last, checksum } } };
 }
 
 /** The result of a leadership transfer: `null` if this node no longer leads. */

@@ -8,7 +8,15 @@ import type { Configuration, Member } from './configuration.ts';
 export interface Position {
   readonly index: number;
   readonly epoch: LeaderEpoch;
+  /**
+   * Of the log up to here. It tells two entries apart where copies of the voters have used an epoch
+   * again. Missing where the log has none, or the sender is an older version.
+   */
+  readonly checksum?: number | undefined;
 }
+
+/** The checksum of a log that ends with `entry`, from that of the log before it. */
+export type NextChecksum = (previous: number | undefined, entry: Entry) => number | undefined;
 
 export interface CommandEntry extends Position {
   readonly kind: 'command';

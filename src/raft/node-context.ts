@@ -31,7 +31,7 @@ export class NodeContext {
   constructor(self: Member, config: RaftConfig, stored: StoredState, random: () => number) {
     this.self = self;
     this.config = config;
-    this.log = new RaftLog(stored.snapshot, stored.entries);
+    this.log = new RaftLog(stored.snapshot, stored.entries, config.nextChecksum);
     this.writes = new PendingWrites(this.log.last.index);
     this.#random = random;
     this.#hardState = stored.hardState;

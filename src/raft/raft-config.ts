@@ -1,4 +1,5 @@
 import { assert } from '../model/assert.ts';
+import type { NextChecksum } from './entry.ts';
 
 /** Settings of a node. The settings in ticks must be the same on all nodes of a cluster. */
 export interface RaftConfig {
@@ -42,6 +43,8 @@ export interface RaftConfig {
   readonly entriesKept: number;
   /** Most bytes of those entries. */
   readonly bytesKept: number;
+  /** Without it the log has no checksums. */
+  readonly nextChecksum?: NextChecksum | undefined;
 }
 
 export const DEFAULT_RAFT_CONFIG: RaftConfig = {

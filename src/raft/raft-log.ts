@@ -2,7 +2,13 @@ import { assert } from '../model/assert.ts';
 import { type LeaderEpoch, leaderEpoch } from '../model/ids.ts';
 import { ownBytes } from '../model/own-bytes.ts';
 import { type Configuration, NO_CONFIGURATION } from './configuration.ts';
-import { type Entry, entryBytes, type Position, type SnapshotMeta } from './entry.ts';
+import {
+  type Entry,
+  entryBytes,
+  type NextChecksum,
+  type Position,
+  type SnapshotMeta,
+} from './entry.ts';
 
 const START: Position = { index: 0, epoch: leaderEpoch(0) };
 
@@ -26,8 +32,10 @@ export class RaftLog {
   #configurations: ConfigurationAt[];
   /** The newest snapshot; `#base.index <= #snapshot.last.index`. */
   #snapshot: SnapshotMeta | null;
+  readonly #nextChecksum: NextChecksum | undefined;
 
-  constructor(snapshot: SnapshotMeta | null, entries: readonly Entry[]) {
+  constructor(snapshot: SnapshotMeta | null, entries: readonly Entry[], next?: NextChecksum) {
+    this.#nextChecksum = next;
     this.#snapshot = snapshot;
     this.#base = snapshot?.last ?? START;
     this.#configurations = [configurationOf(snapshot)];
@@ -68,12 +76,23 @@ export class RaftLog {
     return this.entryAt(index)?.epoch;
   }
 
+  /** `undefined` if the log does not have the entry. */
+  positionAt(index: number): Position | undefined {
+    const known = index === this.#base.index ? this.#base : this.entryAt(index);
+    if (known === undefined) return undefined;
+    const { epoch, checksum } = known;
+    return checksum === undefined ? { index, epoch } : { index, epoch, checksum };
+  }
+
   entryAt(index: number): Entry | undefined {
     return this.#entries[index - this.#base.index - 1];
   }
 
   /** True if no log can have both this entry and those of this log up to `commitIndex`. */
-  contradicts({ index, epoch }: Position, commitIndex: number): boolean {
+  contradicts({ index, epoch, checksum }: Position, commitIndex: number): boolean {
+    const own = this.positionAt(index);
+    if (own?.epoch === epoch && own.checksum !== undefined && checksum !== undefined)
+      return own.checksum !== checksum;
     if (index > commitIndex) return epoch < this.epochAt(commitIndex)!;
     return (this.epochAt(index) ?? epoch) !== epoch;
   }
@@ -97,9 +116,9 @@ export class RaftLog {
       const last = this.last;
       assert(entry.index === last.index + 1, 'a log has no gap');
       assert(entry.epoch >= last.epoch, 'epochs in a log do not fall');
-      this.#entries.push(
-        entry.kind === 'command' ? { ...entry, bytes: ownBytes(entry.bytes) } : entry,
-      );
+      const own = entry.kind === 'command' ? { ...entry, bytes: ownBytes(entry.bytes) } : entry;
+      const next = this.#nextChecksum;
+      this.#entries.push(next ? { ...own, checksum: next(last.checksum, entry) } : own);
       if (entry.kind === 'configuration') this.#configurations.push(entry);
     }
   }
@@ -147,11 +166,11 @@ export class RaftLog {
 
   /** Describes a snapshot of everything up to an entry; `null` if the entry is gone. */
   describeSnapshot(index: number): SnapshotMeta | null {
-    const epoch = this.epochAt(index);
-    if (epoch === undefined) return null;
+    const last = this.positionAt(index);
+    if (last === undefined) return null;
     const inForce = this.#configurations.findLast((change) => change.index <= index);
     const { configuration, index: configurationIndex } = inForce ?? this.#configurations[0]!;
-    return { last: { index, epoch }, configuration, configurationIndex };
+    return { last, configuration, configurationIndex };
   }
 
   /**

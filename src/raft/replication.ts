@@ -185,15 +185,14 @@ export class Replication {
   #append(progress: Progress, withEntries: boolean): void {
     const { log, epoch, commitIndex, config } = this.#context;
     const { nextIndex, member } = progress;
-    const prevEpoch = log.epochAt(nextIndex - 1);
-    if (prevEpoch === undefined) {
+    const prev = log.positionAt(nextIndex - 1);
+    if (prev === undefined) {
       const { snapshot } = log;
       assert(snapshot !== null, 'entries that are gone are in a snapshot');
       progress.becomeSnapshot(snapshot);
       this.#load(progress, progress.transfer!, 0);
       return;
     }
-    const prev = { index: nextIndex - 1, epoch: prevEpoch };
     const entries = withEntries ? log.slice(nextIndex, config.messageBytesMax) : [];
     this.#context.send(member, { kind: 'append', epoch, prev, entries, commitIndex });
     progress.sent(entries, Math.min(commitIndex, entries.at(-1)?.index ?? prev.index));

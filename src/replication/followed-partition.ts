@@ -63,25 +63,27 @@ export class FollowedPartition {
   /** The position that this replica sends to the leader to begin a session. */
   position(session: number): ReplicaPosition {
     const { log, follower, topicIdBytes, topicPartition } = this.partition;
-    const { flushedOffset, logStartOffset } = log;
     return {
       session,
       topicId: topicIdBytes,
       partition: topicPartition.partition,
       leaderEpoch: this.leaderEpoch,
       ...endOf(log),
-      flushedOffset,
-      logStartOffset,
-      hasMarker: log.hasMarker(this.leaderEpoch),
+      ...this.#reached,
       predatesUnclean: predates(markedEndOf(log), follower.protectedFrom ?? 0),
     };
   }
 
   progress(): ReplicaProgress {
-    const { log } = this.partition;
+    return { session: this.session, ...this.#reached, ended: false };
+  }
+
+  get #reached(): Omit<ReplicaProgress, 'session' | 'ended'> {
+    const { log, follower } = this.partition;
+    if (follower.isLeaving)
+      return { flushedOffset: offset(0), logStartOffset: offset(0), hasMarker: false };
     const { flushedOffset, logStartOffset } = log;
-    const hasMarker = log.hasMarker(this.leaderEpoch);
-    return { session: this.session, flushedOffset, logStartOffset, hasMarker, ended: false };
+    return { flushedOffset, logStartOffset, hasMarker: log.hasEpochMarker(this.leaderEpoch) };
   }
 
   /**

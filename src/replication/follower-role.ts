@@ -33,12 +33,17 @@ export class FollowerRole {
   conflict: { readonly from: Offset; readonly to: Offset } | undefined;
   /** Called when more of the log is flushed, or its start has risen. */
   onProgress: () => void = () => {};
+  /**
+   * The replica has moved away, and follows only to answer its producers. It reports no progress:
+   * its log is about to go, and a leader that gets the replica back must not rely on it.
+   */
+  isLeaving = false;
   /** A reader has come since this follower last began to serve. */
   hasReaders = false;
   /** Settles when the newest truncation is done. Each truncation replaces it. */
   lastTruncation: Promise<void> = Promise.resolve();
   readonly #host: FollowerHost;
-  readonly #readers: PartitionWaiters;
+  readonly #waiters: PartitionWaiters;
   readonly #onTruncated: () => void;
   /** The leader epoch in which this replica is in sync and may serve readers; null for none. */
   #servedEpoch: LeaderEpoch | null = null;
@@ -49,11 +54,12 @@ export class FollowerRole {
   /**
    * @param onTruncated called when no truncation is pending any more
    */
-  constructor(host: FollowerHost, readers: PartitionWaiters, onTruncated: () => void) {
+  constructor(host: FollowerHost, waiters: PartitionWaiters, onTruncated: () => void) {
     this.#host = host;
-    this.#readers = readers;
+    this.#waiters = waiters;
     this.#onTruncated = onTruncated;
-    this.#setHighWatermark(host.log.highWatermark);
+    // Recovery has found transactions that ended below the stored high watermark.
+    this.#commitTo(host.log.highWatermark);
   }
 
   /** The leader epoch in which readers are served; null while they are not. */
@@ -90,8 +96,8 @@ export class FollowerRole {
     const { log } = this.#host;
     this.#isConnected = true;
     if (highWatermark <= log.highWatermark) return;
-    this.#setHighWatermark(highWatermark);
-    releaseReadable(this.#readers, log);
+    this.#commitTo(highWatermark);
+    releaseReadable(this.#waiters, log);
   }
 
   /**
@@ -121,7 +127,8 @@ export class FollowerRole {
       .then(truncation)
       .finally(() => {
         this.#pendingTruncations--;
-        this.#setHighWatermark(this.#host.log.highWatermark);
+        this.#commitTo(this.#host.log.highWatermark);
+        this.#waiters.handedOver?.check();
         if (!this.isTruncating) this.#onTruncated();
       });
     return this.lastTruncation;
@@ -136,13 +143,13 @@ export class FollowerRole {
     this.hasReaders = false;
     const { refusal } = this.#host;
     if (refusal === null) return;
-    this.#readers.highWatermark.failAll(refusal);
-    this.#readers.lastStable.failAll(refusal);
+    this.#waiters.highWatermark.failAll(refusal);
+    this.#waiters.lastStable.failAll(refusal);
   }
 
-  /** Keeps the high watermark between the start and the end of the log. */
-  #setHighWatermark(wanted: Offset): void {
+  /** The leader's high watermark may lie beyond the end of this log. */
+  #commitTo(highWatermark: Offset): void {
     const { log } = this.#host;
-    log.highWatermark = offset(Math.max(log.localStartOffset, Math.min(wanted, log.logEndOffset)));
+    log.commitTo(offset(Math.min(highWatermark, log.logEndOffset)));
   }
 }

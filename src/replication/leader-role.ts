@@ -1,4 +1,5 @@
 import type { AppendOrigin, AppendOutcome, Log } from '../log/log.ts';
+import { assert } from '../model/assert.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
   type LeaderEpoch,
@@ -72,6 +73,7 @@ export class LeaderRole {
   #isHeld = false;
 
   constructor(self: NodeId, leadership: Leadership, log: Log, waiters: PartitionWaiters) {
+    assert(log.corruption === null, 'a log whose end is not known is never led');
     this.leaderEpoch = leadership.leaderEpoch;
     this.epochStartOffset = log.logEndOffset;
     this.#needsMarker = needsMarker(leadership);
@@ -196,11 +198,17 @@ export class LeaderRole {
     }
     if (this.markerOffset > 0) log.markEpoch(this.leaderEpoch, this.markerOffset);
     if (this.#isHeld) return;
-    const flushedOffset = this.countedOffset(log.flushedOffset, log.hasMarker(this.leaderEpoch));
+    const flushedOffset = this.countedOffset(
+      log.flushedOffset,
+      log.hasEpochMarker(this.leaderEpoch),
+    );
     const before = log.highWatermark;
     const highWatermark = this.inSync.highWatermark(before, flushedOffset);
     if (highWatermark === before || highWatermark < this.markerOffset) return;
-    log.highWatermark = highWatermark;
+    assert(highWatermark > before, 'the high watermark of a leader never moves back');
+    assert(highWatermark <= log.flushedOffset, 'a leader commits only what it has flushed');
+    assert(this.inSync.hasMinInSync, 'a leader commits only with enough replicas in sync');
+    log.commitTo(highWatermark);
     releaseReadable(waiters, log);
     this.offsetsMoved();
   }

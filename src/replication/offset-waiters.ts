@@ -1,5 +1,6 @@
 import type { ProtocolError } from '../model/errors.ts';
 import type { Offset } from '../model/ids.ts';
+import type { HandedOverWrites } from './handed-over-writes.ts';
 
 /** The requests that wait in a partition, by the offset that they wait for. */
 export interface PartitionWaiters {
@@ -11,6 +12,8 @@ export interface PartitionWaiters {
   readonly lastStable: OffsetWaiters;
   /** Deletions of records, which wait for the log start of all in-sync replicas. */
   readonly logStart: OffsetWaiters;
+  /** Produce requests from a leadership that has ended. Most partitions never have one. */
+  handedOver: HandedOverWrites | undefined;
 }
 
 /**
@@ -18,11 +21,12 @@ export interface PartitionWaiters {
  * the first.
  */
 export function releaseReadable(
-  { highWatermark, lastStable }: PartitionWaiters,
+  { highWatermark, lastStable, handedOver }: PartitionWaiters,
   log: { readonly highWatermark: Offset; readonly lastStableOffset: Offset },
 ): void {
   highWatermark.release(log.highWatermark);
   if (lastStable.size > 0) lastStable.release(log.lastStableOffset);
+  handedOver?.check();
 }
 
 /**
@@ -34,6 +38,8 @@ export interface OffsetWaiter {
   readonly offset: Offset;
   /** Monotonic time at which waiting ends with an error; `Infinity` for never. */
   readonly deadlineMs: number;
+  /** It only asks whether its batches are safe, and need not be answered by their leader. */
+  readonly outlastsLeader?: boolean;
   /** Called once: with null when the offset was reached, else with why it never will be. */
   settle(error: ProtocolError | null): void;
 }
@@ -65,6 +71,13 @@ export class OffsetWaiters {
   remove(waiter: OffsetWaiter): void {
     const at = this.#waiters.indexOf(waiter);
     if (at >= 0) this.#waiters.splice(at, 1);
+  }
+
+  /** Takes out the waiters that outlast their leader, without settling them. */
+  takeLasting(): OffsetWaiter[] {
+    const lasting = this.#waiters.filter(({ outlastsLeader }) => outlastsLeader);
+    this.#waiters = this.#waiters.filter(({ outlastsLeader }) => !outlastsLeader);
+    return lasting;
   }
 
   /** Settles the waiters whose offset is at most `reached`. */

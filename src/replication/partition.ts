@@ -15,6 +15,7 @@ import {
 import type { Refused } from '../model/refusal.ts';
 import { reaches } from './divergence.ts';
 import { FollowerRole } from './follower-role.ts';
+import { HandedOverWrites } from './handed-over-writes.ts';
 import type { InSyncReplicas } from './in-sync-replicas.ts';
 import {
   LeaderRole,
@@ -92,6 +93,7 @@ export class Partition {
     highWatermark: new OffsetWaiters(),
     lastStable: new OffsetWaiters(),
     logStart: new OffsetWaiters(),
+    handedOver: undefined,
   };
   /** Made on demand, as most partitions never have one. */
   #startWatchers: Set<OffsetWaiter> | undefined;
@@ -202,8 +204,14 @@ export class Partition {
   /** Whether no request can time out, and no follower can leave or join the ISR as time passes. */
   get isIdle(): boolean {
     const { flushed, highWatermark, lastStable, logStart } = this.#waiters;
-    if (this.inSync?.isComplete(this.log.logEndOffset) === false) return false;
+    if (this.inSync?.isComplete(this.log.logEndOffset) === false || this.isHandingOver)
+      return false;
     return ![flushed, highWatermark, lastStable, logStart].some(({ hasDeadline }) => hasDeadline);
+  }
+
+  /** Whether producers of an ended leadership still wait. See `handOver`. */
+  get isHandingOver(): boolean {
+    return (this.#waiters.handedOver?.size ?? 0) > 0;
   }
 
   /** Exclusive: where reads of that isolation level end. */
@@ -248,16 +256,27 @@ export class Partition {
 
   /** Stops leading and serving, and fails all waiters with `error`. The log stays as it is. */
   resign(error: ProtocolError): void {
-    const leader = this.#leader;
-    this.#leader = null;
-    this.follower.endEpoch();
-    this.#granted = null;
-    this.#notLedError = error;
-    this.#waiters.flushed.failAll(error);
-    this.#waiters.highWatermark.failAll(error);
-    this.#waiters.lastStable.failAll(error);
-    this.#waiters.logStart.failAll(error);
-    leader?.end(error);
+    this.#endRole(error);
+    this.#waiters.handedOver?.failAll(error);
+  }
+
+  /** Like `resign`, but producers wait a moment for what the replica learns as a follower. */
+  handOver(nowMs: number): void {
+    const waiters = this.#waiters;
+    for (const waiter of [
+      ...waiters.flushed.takeLasting(),
+      ...waiters.highWatermark.takeLasting(),
+    ]) {
+      waiters.handedOver ??= new HandedOverWrites(this.log);
+      waiters.handedOver.add(waiter, nowMs);
+    }
+    this.#endRole(Errors.NOT_LEADER_OR_FOLLOWER);
+    this.onBusy();
+  }
+
+  /** Resolves when `isHandingOver` has ended. */
+  async whenHandedOver(): Promise<void> {
+    await this.#waiters.handedOver?.whenSettled();
   }
 
   /**
@@ -388,6 +407,7 @@ export class Partition {
     this.#waiters.highWatermark.expire(nowMs, Errors.REQUEST_TIMED_OUT);
     this.#waiters.lastStable.expire(nowMs, Errors.REQUEST_TIMED_OUT);
     this.#waiters.logStart.expire(nowMs, Errors.REQUEST_TIMED_OUT);
+    this.#waiters.handedOver?.expire(nowMs);
   }
 
   /** Tells `subscription` what is new, until it unsubscribes or the leadership ends. */
@@ -402,6 +422,19 @@ export class Partition {
   /** The response to a request that the current role cannot serve. */
   refused(): Refused {
     return { ok: false, error: this.#notLedError, detail: this.#notLedError.message };
+  }
+
+  #endRole(error: ProtocolError): void {
+    const leader = this.#leader;
+    this.#leader = null;
+    this.follower.endEpoch();
+    this.#granted = null;
+    this.#notLedError = error;
+    this.#waiters.flushed.failAll(error);
+    this.#waiters.highWatermark.failAll(error);
+    this.#waiters.lastStable.failAll(error);
+    this.#waiters.logStart.failAll(error);
+    leader?.end(error);
   }
 
   #readIsolated(

@@ -389,6 +389,12 @@ export class ReplicaManager implements LookupState {
     return findPartitionById(this, claim);
   }
 
+  /** Resolves when the producers of the partitions that were handed over are answered. */
+  async whenHandedOver(): Promise<void> {
+    const waiting = [...this.partitions()].filter(({ isHandingOver }) => isHandingOver);
+    await Promise.all(waiting.map((partition) => partition.whenHandedOver()));
+  }
+
   /** Leaves service for good, and fails all waiting requests with `error`. */
   stop(error: ProtocolError): void {
     this.#backlog.finishAll();
@@ -626,10 +632,12 @@ export class ReplicaManager implements LookupState {
   #changePartition(topic: TopicImage, index: number, config: TopicLogConfig): void {
     if (this.#deps.logs.isArriving({ topic: topic.name, partition: index })) return;
     const state = topic.partitions[index]!;
-    if (!state.replicas.includes(this.nodeId)) {
+    const known = this.partition(topic.name, index);
+    const isReplica = state.replicas.includes(this.nodeId);
+    if (!isReplica && known?.isLed && this.#leavesLater(known, state)) return;
+    if (!isReplica || known?.follower.isLeaving)
       this.#removeReplica(topic, index, 'it has moved to other brokers');
-      return;
-    }
+    if (!isReplica) return;
     const partition = this.#replica(topic, index, config);
     partition.follower.protectedFrom = hasEpochMarkers(this.#image)
       ? lastUncleanEpoch(state)
@@ -683,9 +691,7 @@ export class ReplicaManager implements LookupState {
         });
       return;
     }
-    if (partition.isLed || partition.refusal !== Errors.NOT_LEADER_OR_FOLLOWER) {
-      partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
-    }
+    this.#stepDown(partition, state);
     const { isDamaged, corruption } = partition.log;
     const isInSync = isr.includes(this.nodeId);
     // The ISR may be unable to spare a damaged replica that can still append.
@@ -697,6 +703,37 @@ export class ReplicaManager implements LookupState {
     }
     const isServed = this.#settings.servesNearby && isInSync && !isDamaged;
     partition.follower.serveReaders(isServed ? leaderEpoch : null);
+  }
+
+  /**
+   * Another broker leads, or none. Producers wait only if this broker is well: in a failover it may
+   * learn nothing as a follower, and they must look for the new leader at once.
+   */
+  #stepDown(partition: Partition, { leader }: PartitionImage): void {
+    const { brokers, degradedBrokers } = this.#image;
+    const isOut = brokers.get(this.nodeId)?.state === 'fenced' || degradedBrokers.has(this.nodeId);
+    const isPlanned = leader !== null && !isOut && !partition.log.isDamaged;
+    if (partition.isLed && isPlanned) partition.handOver(this.#deps.clock.monotonicMs());
+    else if (
+      partition.refusal !== Errors.NOT_LEADER_OR_FOLLOWER ||
+      (partition.isHandingOver && leader === null)
+    )
+      partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
+  }
+
+  /** A replica that has moved away follows the new leader until its producers are answered. */
+  #leavesLater(partition: Partition, state: PartitionImage): boolean {
+    this.#stepDown(partition, state);
+    if (!partition.isHandingOver) return false;
+    partition.follower.isLeaving = true;
+    this.#network?.follow(partition, state.leader!, state.leaderEpoch);
+    const { topic, partition: index } = partition.topicPartition;
+    const leave = (): void => {
+      if (this.partition(topic, index) !== partition) return;
+      this.#changeTopic(this.#image.topics.get(partition.topicId)!, [index]);
+    };
+    this.#deps.background('remove a replica', partition.whenHandedOver().then(leave));
+    return true;
   }
 
   #removeReplica({ name, topicId }: TopicImage, index: number, reason: string): void {

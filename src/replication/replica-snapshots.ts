@@ -81,6 +81,8 @@ export class ReplicaSnapshotCopy {
       )
     )
       throw new ApiError(Errors.INVALID_REQUEST, 'the seed names a file that no seed has');
+    if (replicaSnapshot.logStartOffset > replicaSnapshot.evictedTo)
+      throw new ApiError(Errors.INVALID_REQUEST, 'the seed starts after its evicted records');
     await log.truncateFullyAndStartAt(replicaSnapshot.logStartOffset);
     for (const file of replicaSnapshot.files) await this.#copy(leader, file);
     if (this.#isOver()) return;

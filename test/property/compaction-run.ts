@@ -82,7 +82,7 @@ export class CompactionRun {
 
   #raiseWatermark(to: number): void {
     this.#highWatermark = to;
-    this.#world.log.highWatermark = offset(to);
+    this.#world.log.commitTo(offset(to));
   }
 
   async #append(): Promise<void> {

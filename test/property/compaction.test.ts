@@ -43,7 +43,7 @@ test('a reader of large ranges that pauses during a compaction gets only what th
   const { log } = world;
   const first = await world.run(Promise.resolve(log.read(offset(0), megabyte, log.logEndOffset)));
   if (!first.ok) throw new Error(first.detail);
-  log.highWatermark = log.flushedOffset;
+  log.commitTo(log.flushedOffset);
   await world.settle(3 * world.config.cleanerBackoffMs);
 
   const rest = async () =>

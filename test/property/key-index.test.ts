@@ -79,7 +79,7 @@ class KeyIndexRun {
     expect(this.#world.append(keyedBatch(records), leaderEpoch(this.#epoch)).ok).toBe(true);
     if (random.chance(0.7)) await this.#world.settle(random.below(8));
     // The high watermark of a follower may be ahead of its own disk.
-    if (random.chance(0.6)) log.highWatermark = log.logEndOffset;
+    if (random.chance(0.6)) log.commitTo(log.logEndOffset);
   }
 
   async #deleteOldest(): Promise<void> {
@@ -98,7 +98,7 @@ class KeyIndexRun {
       const { log } = this.#world;
       await this.#append();
       log.roll();
-      log.highWatermark = log.logEndOffset;
+      log.commitTo(log.logEndOffset);
       await this.#world.settle(1_000);
     }
   }
@@ -120,7 +120,7 @@ class KeyIndexRun {
       this.did.add('files truncated');
     const truncated = isRefill ? log.truncateFullyAndStartAt(target) : log.truncateTo(target);
     await this.#world.run(truncated);
-    log.highWatermark = offset(Math.min(log.highWatermark, log.logEndOffset));
+    log.commitTo(offset(Math.min(log.highWatermark, log.logEndOffset)));
     this.#epoch++;
   }
 
@@ -156,7 +156,7 @@ class KeyIndexRun {
     const endMs = machine.scheduler.nowMs + 20_000;
     while (log.keyIndex.current === undefined) {
       if (machine.scheduler.nowMs > endMs) throw new Error('the index does not catch up');
-      log.highWatermark = log.logEndOffset;
+      log.commitTo(log.logEndOffset);
       await this.#world.settle(20);
     }
     return log.keyIndex.current;

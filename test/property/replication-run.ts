@@ -59,6 +59,7 @@ interface Promised {
 export class ReplicationRun {
   readonly problems: string[] = [];
   acknowledged = 0;
+  acknowledgedByFollowers = 0;
   readonly #random: SimulatedRandom;
   readonly #lostDisks: SimulatedRandom;
   readonly #scheduler: Scheduler;
@@ -153,6 +154,7 @@ export class ReplicationRun {
       (node) => this.#fence(node),
       (node) => this.#fence(this.#leader ?? node),
       () => this.#move(),
+      (node) => this.#changeLeader(node),
       () => {
         if (this.#random.chance(0.2)) this.#makeTopic();
       },
@@ -228,7 +230,10 @@ export class ReplicationRun {
   /** One of the replicas goes to another node, perhaps before the last one has arrived. */
   #move(): void {
     const left = this.#random.pick(IDS);
-    const replicas = IDS.filter((id) => id !== left);
+    this.#reassign(IDS.filter((id) => id !== left));
+  }
+
+  #reassign(replicas: readonly number[]): void {
     const request = { partitions: [{ topic: TOPIC, partition: 0, replicas }] };
     this.#metadata.decide((image, position) => {
       const plan = new ChangePlan(image, position);
@@ -236,6 +241,18 @@ export class ReplicationRun {
       return { records: plan.records, response: undefined };
     });
     this.#publish();
+  }
+
+  /** A node becomes the preferred leader, and is elected while the last one has producers. */
+  #changeLeader({ id }: Node): void {
+    const { replicas, adding, removing } = this.#state;
+    if (!replicas.includes(nodeId(id)) || adding.length + removing.length > 0) return;
+    if (this.#leader !== undefined) this.#append(this.#leader);
+    this.#reassign([id, ...replicas.filter((other) => other !== id)]);
+    this.#scheduler.after(this.#random.below(5), () => {
+      this.#metadata.decide((image) => ({ records: electPreferred(image, 9), response: null }));
+      this.#publish();
+    });
   }
 
   /** Who believes to lead takes records, whatever the others know. */
@@ -257,10 +274,12 @@ export class ReplicationRun {
       partition.whenSafe('all', {
         offset: offset(outcome.lastOffset + 1),
         deadlineMs: Number.POSITIVE_INFINITY,
+        outlastsLeader: true,
         settle: (error) => {
           this.#waiting.delete(waiting);
           if (error !== null || !isRunning(logs) || partition.topicId !== this.#topicId) return;
           this.acknowledged++;
+          if (!partition.isLed) this.acknowledgedByFollowers++;
           this.#promise({ offset: outcome.lastOffset, timestampMs });
         },
       });

@@ -7,16 +7,18 @@ const SEEDS = effort(150);
 const COMPACTED_SEEDS = effort(60);
 
 test(`replicas under ${SEEDS} seeds keep what was promised, and come to hold the same`, async () => {
-  let acknowledged = 0;
+  let [acknowledged, byFollowers] = [0, 0];
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const run = new ReplicationRun(seed);
     await run.run();
     const [problem] = run.problems;
     if (problem !== undefined) throw new Error(`seed ${seed}: ${problem}`);
     acknowledged += run.acknowledged;
+    byFollowers += run.acknowledgedByFollowers;
   }
   // Less would say little.
   expect(acknowledged).toBeGreaterThan(10 * SEEDS);
+  expect(byFollowers).toBeGreaterThan(SEEDS / 5);
 });
 
 test('replicas of a compacted topic come to have the same values, and deleted keys stay deleted', async () => {

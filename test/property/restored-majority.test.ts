@@ -11,8 +11,9 @@ const RESTORED = [1, 2];
 /**
  * Two of three voters are restored from a backup, and go their own way while the third runs on, cut
  * off. Raft promises nothing then. The third must still keep what it knows to be committed.
+ * Returns whether it was the hardest case: their only snapshot ends exactly where its log does.
  */
-async function restoreMajority(seed: number): Promise<void> {
+async function restoreMajority(seed: number): Promise<boolean> {
   const random = new SimulatedRandom(seed);
   const cluster = await ServerCluster.started(seed);
   const settings = { 'metadata.snapshot.interval.entries': random.pick(['3', '10000']) };
@@ -32,13 +33,12 @@ async function restoreMajority(seed: number): Promise<void> {
   }
   await restart(RESTORED);
   for (let left = random.pick([3, 12]); left > 0; left--) await cluster.createTopic(1, `t${left}`);
-  // A known limit: a snapshot that ends exactly where node 3's log does leaves nothing to compare.
   await cluster.pass(500);
   const end = cluster.node(3).server.broker.services.replicas.image.position - 1;
-  if (RESTORED.some((id) => cluster.node(id).log.some(({ fields }) => fields.lastIndex === end)))
-    for (const name of ['u1', 'u2', 'u3', 'u4']) await cluster.createTopic(1, name);
   // A leader that has restarted has only its snapshot for a follower that is behind.
-  if (random.chance(0.5)) await restart(RESTORED);
+  const isRestarted = random.chance(0.5);
+  const snapshots = cluster.node(1).log.flatMap(({ fields }) => fields.lastIndex ?? []);
+  if (isRestarted) await restart(RESTORED);
   cluster.wires.mend();
   await cluster.pass(45_000);
   const { fatal, log, machine } = cluster.node(3);
@@ -54,8 +54,13 @@ async function restoreMajority(seed: number): Promise<void> {
     SurvivingNode.use(DATA_DIR, machine.restart(), async ({ report }) => report),
   );
   expect(Object.values(partitions).flat(), `seed ${seed}`).toEqual(['kept-0']);
+  return isRestarted && snapshots.at(-1) === end;
 }
 
 test('a node refuses voters that were restored from a backup, and says why', async () => {
-  for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) await restoreMajority(seed);
+  let hasHardest = false;
+  for (let seed = firstSeed; seed < firstSeed + SEEDS || !hasHardest; seed++) {
+    expect(seed, 'the hardest case occurs').toBeLessThan(firstSeed + SEEDS + 100);
+    if (await restoreMajority(seed)) hasHardest = true;
+  }
 });

@@ -157,8 +157,8 @@ async function play(seed: number): Promise<void> {
       append(log, entries.at(-1)!);
     }
     await world.machine.scheduler.run(() => log.flushedOffset === log.logEndOffset);
-    log.highWatermark = offset(
-      Math.max(log.highWatermark, log.logEndOffset - random.pick([0, 0, 3, 30])),
+    log.commitTo(
+      offset(Math.max(log.highWatermark, log.logEndOffset - random.pick([0, 0, 3, 30]))),
     );
     await world.settle(random.pick([0, 2_000]));
     const { highWatermark } = log;
@@ -187,7 +187,7 @@ async function play(seed: number): Promise<void> {
       await world.crashAndOpen('process');
     }
     isExact &&= step === 'stay' || step === 'delete';
-    world.log.highWatermark = highWatermark;
+    world.log.commitTo(highWatermark);
     await check(world, entries, random.pick([isLarge ? 5_000 : 1, 100_000]), isExact);
   }
   // A replica that copies what compaction has left comes to the same.
@@ -196,7 +196,7 @@ async function play(seed: number): Promise<void> {
   await copy.run(copy.log.truncateFullyAndStartAt(log.logStartOffset));
   for (const batch of await world.readAll(log.logStartOffset, 100_000))
     copy.log.append(batch.slice(), epoch0, 'leader');
-  copy.log.highWatermark = log.highWatermark;
+  copy.log.commitTo(log.highWatermark);
   await check(copy, entries, 100_000, true);
   expect([...world.failures, ...copy.failures]).toEqual([]);
 }
@@ -219,7 +219,7 @@ test('compaction removes aborted records, and then the markers that nothing need
     append(log, { producer: 0, record: 'end=x' });
     log.roll();
     await world.settle(100);
-    log.highWatermark = log.logEndOffset;
+    log.commitTo(log.logEndOffset);
     await world.settle(5_000);
   }
   const batches = (await world.readAll()).flatMap(splitBatches);

@@ -275,6 +275,7 @@ export class Produce {
     partition.whenSafe(acks, {
       offset: offsetAfter(outcome.lastOffset, 1),
       deadlineMs,
+      outlastsLeader: true,
       settle: (error) =>
         this.#finish(
           pending,

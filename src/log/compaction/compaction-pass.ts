@@ -137,7 +137,7 @@ export class CompactionPass {
     const mapBytes = Math.min(maxMapBytes, OffsetMap.bytesFor(wantedEnd - firstDirtyOffset));
     const newestOffsets = new OffsetMap(mapBytes, firstDirtyOffset, seed);
     const endOffset = await this.#readKeys(newestOffsets, { firstDirtyOffset, wantedEnd });
-    state.compactingTo = Math.max(state.compactingTo, endOffset);
+    state.compacting(endOffset);
     const cleaner = new BatchCleaner({
       newestOffsets,
       firstDirtyOffset,
@@ -156,7 +156,7 @@ export class CompactionPass {
       ? !this.#isOver
       : await this.#rewrite(cleaner, endOffset, this.#isErasing);
     if (isDone) {
-      state.firstDirtyOffset = endOffset;
+      state.compacted(endOffset);
       if (!this.#isErasing) state.forgetAborts(endOffset, cleaner.keptMarkers);
       this.#queue.checkpointed();
     }
@@ -403,8 +403,7 @@ export class CompactionPass {
       const { tombstonesFrom } = cleaner;
       // A follower that needs the tombstones may have connected since the pass began.
       if (!this.#queue.mayDropTombstones(offset(tombstonesFrom))) return;
-      if (tombstonesFrom > 0) state.tombstoneDrops++;
-      state.tombstonesFrom = offset(Math.max(state.tombstonesFrom, tombstonesFrom));
+      if (tombstonesFrom > 0) state.tombstonesDropped(offset(tombstonesFrom));
       // The journal may hold bytes of the old segments, which must not be written into the new one.
       await this.#queue.settle();
       // The checkpoints on disk may still refer to a segment that is about to go.

@@ -177,11 +177,10 @@ export class LogAppender {
     for (const batch of appending.batches) {
       // Compaction on the leader has removed records of this batch, and one may have been a
       // tombstone.
-      if (batch.recordCount <= batch.lastOffsetDelta) state.tombstonesFrom = batch.nextOffset;
+      if (batch.recordCount <= batch.lastOffsetDelta) state.copiedCompacted(batch.nextOffset);
       state.epochs.learn(batch.leaderEpoch, batch.baseOffset);
     }
     this.#add(appending, this.#shared.clock.wallMs());
-    if (appending.hasClaimedTimes) state.uncheckedBefore = state.logEndOffset;
   }
 
   /** Adds batches with assigned offsets to the active segment and the derived state. */
@@ -207,7 +206,7 @@ export class LogAppender {
     }
     const kept = ownBytes(records);
     segment.queue.push(kept);
-    state.logEndOffset = segment.endOffset;
+    state.appended(segment.endOffset, hasClaimedTimes);
     state.tail.append(kept, baseOffset, segment.endOffset);
     const leastBytes = this.#shared.config.producerSnapshotBytes / BATCHES_PER_SNAPSHOT;
     state.bytesSinceSnapshot += Math.max(records.length, batches.length * leastBytes);

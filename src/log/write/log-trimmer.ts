@@ -52,12 +52,12 @@ export class LogTrimmer {
     // The log may have been truncated since the caller chose the offset.
     const startOffset = offset(Math.min(wanted, state.flushedOffset));
     if (startOffset > state.logStartOffset) {
-      // The last record may have stood in for the marker of its epoch.
-      if (startOffset === state.flushedOffset && state.marker?.startOffset !== startOffset)
-        state.marker = { epoch: state.epochs.epochAt(offset(startOffset - 1)), startOffset };
-      state.checkpointedStartOffset = startOffset;
+      // The last record may have stood in for its epoch marker.
+      if (startOffset === state.flushedOffset && state.epochMarker?.startOffset !== startOffset)
+        state.epochMarker = { epoch: state.epochs.epochAt(offset(startOffset - 1)), startOffset };
+      state.startChosen(startOffset);
       await this.#shared.checkpoints.save();
-      state.logStartOffset = startOffset;
+      state.startRaised();
       state.epochs.truncateFromStart(startOffset);
       state.tail.dropBefore(startOffset);
     }
@@ -96,7 +96,8 @@ export class LogTrimmer {
     await this.#saveEvicted(state.partBefore(endOffset));
     // A truncation may have begun, and needs the segments.
     if (state.isTruncating) return;
-    this.#setEvictedTo(endOffset);
+    state.evicted(endOffset);
+    this.#skipErasure();
     state.tail.dropBefore(endOffset);
     await this.#removeBeforeStart();
   }
@@ -112,12 +113,12 @@ export class LogTrimmer {
     await this.#saveEvicted(replicaSnapshot);
     const derived = state.derived.empty();
     await derived.load({ from: evictedTo, to: evictedTo });
+    state.restartedBehind(evictedTo, replicaSnapshot.uncheckedBefore);
     const removed = this.#emptyAt(evictedTo);
     state.derived = derived;
-    state.uncheckedBefore = offset(Math.min(replicaSnapshot.uncheckedBefore, evictedTo));
     for (const { epoch, startOffset } of replicaSnapshot.epochs)
       state.epochs.learn(epoch, startOffset);
-    this.#setEvictedTo(evictedTo);
+    this.#skipErasure();
     await this.#removeAll(removed);
     await this.#makeActive();
   }
@@ -194,24 +195,12 @@ export class LogTrimmer {
     segment.savedTimeEntries = 0;
     segment.indexCheckpoint = NO_INDEX;
     const { position, baseOffset: endOffset } = batch;
-    // The first removed record may have stood in for the marker of its epoch.
-    state.marker = { epoch: state.epochs.epochAt(endOffset), startOffset: endOffset };
-    state.highWatermark = offset(Math.min(state.highWatermark, endOffset));
+    // The first removed record may have stood in for its epoch marker.
+    state.epochMarker = { epoch: state.epochs.epochAt(endOffset), startOffset: endOffset };
     // Changed together with the durable end, as the checkpoints contain the epochs below it.
     state.epochs.truncateFromEnd(endOffset);
-    const isCheckpointBeyond = state.durable !== null && state.durable.endOffset > endOffset;
-    if (isCheckpointBeyond) {
-      state.durable = { endOffset, segmentBase: segment.baseOffset, position };
-    }
-    if (state.logStartOffset > endOffset) {
-      // The log started inside the batch that is removed. It then starts at its new end, as in
-      // Kafka. The leader sends the right start later.
-      state.logStartOffset = endOffset;
-      state.checkpointedStartOffset = endOffset;
-    }
-    state.firstDirtyOffset = offset(Math.min(state.firstDirtyOffset, endOffset));
-    state.tombstonesFrom = offset(Math.min(state.tombstonesFrom, endOffset));
-    state.compactingTo = Math.min(state.compactingTo, endOffset);
+    state.cutAt({ endOffset, segmentBase: segment.baseOffset, position });
+    state.tail.truncateTo(endOffset);
     // Needed even if the checkpoint lies below the new end: it may name segments beyond that as
     // finished.
     if (state.durable !== null) await checkpoints.save();
@@ -238,16 +227,10 @@ export class LogTrimmer {
   async truncateFullyAndStartAt(startOffset: Offset): Promise<void> {
     const state = this.#state;
     const hadEvicted = state.evictedTo > 0;
+    state.restarted(startOffset);
     const removed = this.#emptyAt(startOffset);
     state.epochs.truncateFromEnd(offset(0));
     state.derived = state.derived.empty();
-    state.checkpointedStartOffset = startOffset;
-    state.logStartOffset = startOffset;
-    state.evictedTo = offset(0);
-    state.uncheckedBefore = offset(0);
-    state.firstDirtyOffset = startOffset;
-    state.tombstonesFrom = startOffset;
-    state.compactingTo = 0;
     if (state.durable === null) return;
     await this.#removeAll(removed);
     if (hadEvicted) await this.#saveEvicted(state.partBefore(startOffset));
@@ -260,14 +243,9 @@ export class LogTrimmer {
   /** In memory, replaces all segments by an empty one. Returns the old ones. */
   #emptyAt(endOffset: Offset): Segment[] {
     const state = this.#state;
-    state.logEndOffset = endOffset;
-    state.flushedOffset = endOffset;
-    state.journaledOffset = endOffset;
-    state.highWatermark = endOffset;
-    state.marker = undefined;
+    state.epochMarker = undefined;
     state.tail.clear();
     state.tail.written(endOffset);
-    state.durable &&= { endOffset, segmentBase: endOffset, position: 0 };
     return state.segments.splice(0, state.segments.length, new Segment(this.#folder, endOffset));
   }
 
@@ -290,13 +268,14 @@ export class LogTrimmer {
     return replaceFile(this.#shared.files, this.#folder, EVICTED_FILE, encodeEvictedPart(part));
   }
 
-  #setEvictedTo(evictedTo: Offset): void {
+  /**
+   * The disk has nothing to erase in evicted records, and the cleaner's `OffsetMap` stores offsets
+   * as 32-bit distances from `firstDirtyOffset`.
+   */
+  #skipErasure(): void {
     const state = this.#state;
-    state.evictedTo = evictedTo;
-    // The cleaner's `OffsetMap` stores offsets as 32-bit distances from `firstDirtyOffset`, and the
-    // disk has nothing to erase before `evictedTo`.
-    if (hasEvents(state.config) && state.firstDirtyOffset < evictedTo)
-      state.firstDirtyOffset = evictedTo;
+    if (hasEvents(state.config) && state.firstDirtyOffset < state.evictedTo)
+      state.compacted(state.evictedTo);
   }
 
   #reportExpiry({ baseOffset, endOffset }: Segment, reason: Expiry, latestMs: number): void {
@@ -320,9 +299,7 @@ export class LogTrimmer {
     if (removed.length === 0) return;
     const first = state.segments[0]!.baseOffset;
     state.forgetAborts(first);
-    if (state.durable !== null && state.durable.segmentBase < first) {
-      state.durable = { endOffset: first, segmentBase: first, position: 0 };
-    }
+    state.segmentsRemoved(first);
     // The checkpoints on disk may still refer to a segment that is about to be deleted.
     await checkpoints.save();
     for (const segment of removed) {

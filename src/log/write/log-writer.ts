@@ -1,6 +1,6 @@
 import { SerialQueue } from '../../env/concurrency.ts';
 import type { Offset, TopicId } from '../../model/ids.ts';
-import { type DurablePoint, isBeyond } from '../format/checkpoints.ts';
+import type { DurablePoint } from '../format/checkpoints.ts';
 import type { LogIdentity } from '../log-identity.ts';
 import type { Checkpointable, LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
@@ -79,7 +79,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     const isTaken = this.#journal.commit(() => {
       // As with files, a commit that a truncation has overtaken does not count.
       if (generation !== state.generation) return;
-      state.journaledOffset = logEndOffset;
+      state.journaled(logEndOffset);
       this.#raiseFlushed(logEndOffset);
     });
     if (!isTaken) return false;
@@ -261,8 +261,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     const state = this.#state;
     if (state.durable === null) {
       const { baseOffset } = state.segments[0]!;
-      state.durable = { endOffset: baseOffset, segmentBase: baseOffset, position: 0 };
-      this.#shared.checkpoints.changed(this);
+      this.#raiseDurable({ endOffset: baseOffset, segmentBase: baseOffset, position: 0 });
     }
     if (point !== null) this.#raiseDurable(point);
     state.tail.written(endOffset);
@@ -270,15 +269,10 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   }
 
   #raiseDurable(point: DurablePoint): void {
-    const { durable } = this.#state;
-    if (durable !== null && !isBeyond(point, durable)) return;
-    this.#state.durable = point;
-    this.#shared.checkpoints.changed(this);
+    if (this.#state.synced(point)) this.#shared.checkpoints.changed(this);
   }
 
   #raiseFlushed(endOffset: Offset): void {
-    if (endOffset <= this.#state.flushedOffset) return;
-    this.#state.flushedOffset = endOffset;
-    this.#onFlushed(endOffset);
+    if (this.#state.flushed(endOffset)) this.#onFlushed(endOffset);
   }
 }

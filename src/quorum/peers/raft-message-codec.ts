@@ -13,6 +13,7 @@ import {
   MessageTable,
   message,
   optional,
+  optionalInteger,
   repeated,
 } from '../../rpc/protobuf/message-table.ts';
 import { configurationTable } from '../member-tables.ts';
@@ -32,6 +33,7 @@ interface EntryFields {
   readonly kind: number;
   readonly command: Uint8Array;
   readonly configuration: Configuration | undefined;
+  readonly checksum: number | undefined;
 }
 
 const EMPTY = 0;
@@ -41,7 +43,11 @@ const NO_BYTES = new Uint8Array(0);
 
 const epoch = (number: number): Field<LeaderEpoch> => int32(number, leaderEpoch);
 
-const positionTable = new MessageTable<Position>({ index: int64(1), epoch: epoch(2) });
+const positionTable = new MessageTable<Position>({
+  index: int64(1),
+  epoch: epoch(2),
+  checksum: optionalInteger(3, int32),
+});
 
 const snapshotTable = new MessageTable<SnapshotMeta>({
   last: message(1, positionTable),
@@ -54,6 +60,7 @@ const entryTable = new MessageTable<EntryFields>({
   kind: int32(2),
   command: bytes(3),
   configuration: optional(4, configurationTable),
+  checksum: optionalInteger(5, int32),
 });
 
 const kind = <Kind extends RaftMessage['kind']>(
@@ -127,7 +134,8 @@ export function fromRaftFields(fields: RaftFields): RaftMessage | undefined {
 }
 
 function toEntryFields(entry: Entry): EntryFields {
-  const common = { epoch: entry.epoch, command: NO_BYTES, configuration: undefined };
+  const { epoch, checksum } = entry;
+  const common = { epoch, checksum, command: NO_BYTES, configuration: undefined };
   switch (entry.kind) {
     case 'empty':
       return { ...common, kind: EMPTY };
@@ -139,9 +147,10 @@ function toEntryFields(entry: Entry): EntryFields {
 }
 
 function fromEntryFields(fields: EntryFields, index: number): Entry {
-  const { epoch, kind, command, configuration = NO_CONFIGURATION } = fields;
-  if (kind === EMPTY) return { kind: 'empty', index, epoch };
-  if (kind === COMMAND) return { kind: 'command', index, epoch, bytes: command };
-  if (kind === CONFIGURATION) return { kind: 'configuration', index, epoch, configuration };
+  const { epoch, checksum, kind, command, configuration = NO_CONFIGURATION } = fields;
+  const position = { index, epoch, checksum };
+  if (kind === EMPTY) return { kind: 'empty', ...position };
+  if (kind === COMMAND) return { kind: 'command', ...position, bytes: command };
+  if (kind === CONFIGURATION) return { kind: 'configuration', ...position, configuration };
   throw new CorruptError(`entry ${index} is of kind ${kind}, which is not known`);
 }

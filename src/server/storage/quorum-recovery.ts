@@ -1,9 +1,11 @@
+import { logChecksums } from '../../controller/log-checksums.ts';
 import { encodedRecords, replayEncoded } from '../../controller/metadata-replica.ts';
 import { recoverImage } from '../../controller/recover-image.ts';
 import type { Env } from '../../env/ports.ts';
 import { readIdentity } from '../../log/disk/identity.ts';
 import { emptyImage, type MetadataImage, topicsByName } from '../../metadata/image.ts';
 import { EPOCH_GAP, POSITION_GAP } from '../../metadata/recovery-gaps.ts';
+import { LOG_CHECKSUMS_LEVEL, METADATA_VERSION } from '../../model/features.ts';
 import { leaderEpoch, type NodeId, partitionName } from '../../model/ids.ts';
 import { encodeSnapshot } from '../../quorum/peers/snapshot-chunks.ts';
 import { isRecoveredFrom, recoveredClusterId } from '../../quorum/recovered-cluster-id.ts';
@@ -125,7 +127,11 @@ export class SurvivingNode {
     const cluster = image.cluster!;
     const clusterId = recoveredClusterId(cluster.clusterId, this.#env.random);
     const members = { voters: [this.#self], learners: [] };
-    await this.#store(clusterId, { ...image, cluster: { ...cluster, clusterId } }, at, members);
+    const records = [...encodedRecords({ ...image, cluster: { ...cluster, clusterId } })];
+    // No other log reaches this snapshot, so its checksum may begin anew.
+    if ((image.features.get(METADATA_VERSION) ?? 0) >= LOG_CHECKSUMS_LEVEL)
+      records.push(logChecksums.toRecord(0));
+    await this.#store(clusterId, records, at, members);
     return clusterId;
   }
 
@@ -147,18 +153,18 @@ export class SurvivingNode {
     const { last } = this.#data.quorum.storage.hardState;
     // Without this, two old voters would elect each other under the new cluster id.
     const voters = this.#data.quorum.storedMembers.voters.filter(({ id }) => id !== this.#self.id);
-    await this.#store(clusterId, this.#image, last, { voters, learners: [this.#self] });
+    const records = [...encodedRecords(this.#image)];
+    await this.#store(clusterId, records, last, { voters, learners: [this.#self] });
   }
 
   async #store(
     clusterId: string,
-    image: MetadataImage,
+    records: readonly Uint8Array[],
     last: Position,
     configuration: Configuration,
   ): Promise<void> {
     const { storage } = this.#data.quorum;
     const { index, epoch } = last;
-    const records = [...encodedRecords(image)];
     const chunks = encodeSnapshot({ lastIndex: index, epoch, records });
     await this.#data.nameCluster(clusterId);
     await storage.write({

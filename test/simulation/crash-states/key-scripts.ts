@@ -49,7 +49,7 @@ export class KeyedLog {
     const log = this.#log;
     for (const key of keys) {
       log.append(keyedBatch([[key, 'v']]), epoch, 'client');
-      log.highWatermark = log.logEndOffset;
+      log.commitTo(log.logEndOffset);
       await this.#until(() => log.keyIndex!.current?.sealed.length === 0);
     }
   }

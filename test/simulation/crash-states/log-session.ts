@@ -182,7 +182,7 @@ export class LogSession {
   async compact(name: string): Promise<void> {
     const tracked = this.#of(name);
     const { log } = tracked;
-    log.highWatermark = log.flushedOffset;
+    log.commitTo(log.flushedOffset);
     const dirty = await log.dirtyPart(0);
     if (dirty === null) return;
     tracked.compactedTo = dirty.endOffset;

@@ -69,7 +69,7 @@ export class TieredLog {
     for (let at: number = log.logEndOffset; at < end; at++) {
       log.append(batchAt(at), leaderEpoch(at), 'client');
       await this.#until(() => log.flushedOffset > at);
-      log.highWatermark = log.logEndOffset;
+      log.commitTo(log.logEndOffset);
       if (at % 2 === 1) log.roll();
     }
   }

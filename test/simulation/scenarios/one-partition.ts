@@ -67,7 +67,7 @@ export async function written({ voters = [4], configs = {}, level = NEWEST_LEVEL
     },
     /** What readers get from the leader; undefined if nobody leads. */
     async values() {
-      const leader = REPLICAS.find((id) => cluster.node(id).server && replica(id).isLed);
+      const leader = REPLICAS.find((id) => cluster.node(id).server && replica(id)?.isLed);
       if (leader === undefined) return undefined;
       const { log } = replica(leader);
       let text = '';

@@ -146,7 +146,7 @@ async function compactableLog({ world, random }: Stage): Promise<() => Promise<v
   }
   await world.settle(200);
   return async () => {
-    world.log.highWatermark = world.log.flushedOffset;
+    world.log.commitTo(world.log.flushedOffset);
     const dirty = await world.log.dirtyPart(0);
     await world.log.compact(dirty!, {
       nowMs: -1,

@@ -116,7 +116,7 @@ it('key indexes share one budget, find every key, and give all back', async () =
         epoch0,
         'client',
       );
-      log.highWatermark = log.logEndOffset;
+      log.commitTo(log.logEndOffset);
     }
     await world.settle(1000);
     expect(world.budget.offHeap.freeBytes).toBeGreaterThanOrEqual(0);

@@ -162,7 +162,7 @@ test('dead letters that are erased under a new name leave the journal, too', asy
   const { directory } = world;
   await world.run(directory.rename(topicPartition, orders, HIDDEN));
   const log = directory.log(at(HIDDEN))!;
-  log.highWatermark = log.logEndOffset;
+  log.commitTo(log.logEndOffset);
   expect(await world.run(directory.cleaner.removeRecords(log, async () => new Set([1])))).toBe(
     true,
   );

@@ -50,6 +50,25 @@ test('a leader that hears of its successor serves nobody any more', async () => 
   ).toMatchObject(refused);
 });
 
+test.for([
+  ['is fenced', ({ metadata }) => metadata.fence(1), 0],
+  ['stops', ({ metadata }) => metadata.heartbeat(1, { wantsShutdown: true }), 1],
+])('a leader that %s keeps its producers only if it may learn more', async ([, change, kept]) => {
+  const world = await ManagerWorld.open();
+  world.metadata.topic('t', [1, 2, 3]);
+  world.start();
+  const partition = world.manager.partition('t', 0);
+  partition.append(makeBatch(), 'client');
+  const told = [];
+  const settle = (error) => told.push(error);
+  partition.whenSafe('all', { offset: 1, deadlineMs: 1e9, outlastsLeader: true, settle });
+  change(world);
+  world.follow();
+  expect(told).toHaveLength(1 - kept);
+  await world.logs.settle(1_600);
+  expect(told).toEqual([Errors.NOT_LEADER_OR_FOLLOWER]);
+});
+
 test('an append is refused while fewer replicas are in sync than the topic needs', async () => {
   const world = await ManagerWorld.open();
   world.start();

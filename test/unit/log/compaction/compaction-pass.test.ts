@@ -14,7 +14,7 @@ beforeEach(async () => {
 
 /** Lets the cleaner look again and do what is due. */
 async function clean(): Promise<void> {
-  world.log.highWatermark = world.log.flushedOffset;
+  world.log.commitTo(world.log.flushedOffset);
   await world.settle(world.config.cleanerBackoffMs * 2 + 1000);
 }
 

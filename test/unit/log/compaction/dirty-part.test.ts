@@ -17,7 +17,7 @@ beforeEach(async () => {
 });
 
 function found(nowMs: number, highWatermark = 4) {
-  world.log.highWatermark = offset(highWatermark);
+  world.log.commitTo(offset(highWatermark));
   return world.run(world.log.dirtyPart(nowMs));
 }
 
@@ -27,9 +27,9 @@ function set(settings: object): void {
 
 test('all closed segments below the high watermark are dirty at first', async () => {
   const all = { firstDirtyOffset: 0, endOffset: 3, dirtyRatio: 1, isDue: true };
-  expect(await found(0)).toEqual(all);
-  expect(await found(0, 2)).toEqual({ ...all, endOffset: 2 });
   expect(await found(0, 0)).toBe(null);
+  expect(await found(0, 2)).toEqual({ ...all, endOffset: 2 });
+  expect(await found(0)).toEqual(all);
 });
 
 test('records that are too young are left out, with all that follow', async () => {

@@ -114,7 +114,7 @@ describe('the scrubber', () => {
     const { log, machine } = world;
     const before = log.sizeInBytes;
     machine.disk.plan({ operation: 'syncDirectory', path: /./, delayMs: 100, times: 99 });
-    log.highWatermark = log.flushedOffset;
+    log.commitTo(log.flushedOffset);
     await world.settle(3_000);
     expect(log.sizeInBytes).toBeLessThan(before);
     expect(log.isDamaged).toBe(false);

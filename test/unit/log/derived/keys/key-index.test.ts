@@ -30,7 +30,7 @@ test('writes no file for records above the high watermark, and takes no more tha
   expect(await keyFiles(world)).toEqual([]);
   expect(await gauges(world)).toEqual(['es_loading 1', '_entries 16', '_files 0']);
   expect(world.log.keyIndex.current).toBeUndefined();
-  world.log.highWatermark = world.log.logEndOffset;
+  world.log.commitTo(world.log.logEndOffset);
   await world.settle(1_000);
   expect(await gauges(world)).toEqual(['es_loading 0', '_entries 20', '_files 4']);
   expect(await keyFiles(world)).toHaveLength(4);
@@ -40,7 +40,7 @@ test('a file that cannot be written is reported, the log goes on, and the index 
   const world = await open();
   world.machine.disk.plan({ operation: 'write', path: /\.keys\.tmp$/, code: 'ENOSPC', times: 1 });
   await appendPair(world);
-  world.log.highWatermark = world.log.logEndOffset;
+  world.log.commitTo(world.log.logEndOffset);
   await world.settle(1_000);
   expect(world.reports.filter(({ level }) => level === 'error')).toMatchObject([
     { message: 'the key index has failed, and loads again' },
@@ -57,7 +57,7 @@ test('a log that is deleted while its index writes leaves no folder', async () =
   world.machine.disk.plan({ operation: 'sync', path: /\.keys\.tmp$/, delayMs: 2_000, times: 1 });
   await appendPair(world);
   const { log } = world;
-  log.highWatermark = log.logEndOffset;
+  log.commitTo(log.logEndOffset);
   await world.settle(500);
   expect(await keyFiles(world)).toEqual([expect.stringMatching(/tmp$/)]);
   await world.run(world.directory.delete(log.topicPartition, log.topicId));
@@ -73,7 +73,7 @@ test.each([
 ])('a start %s the files if key.index is %s by then', async (_, keyIndex, count) => {
   const world = await open();
   await appendPair(world);
-  world.log.highWatermark = world.log.logEndOffset;
+  world.log.commitTo(world.log.logEndOffset);
   await world.settle(1_000);
   expect(await keyFiles(world)).toHaveLength(1);
   world.topicConfig = { ...world.topicConfig, keyIndex };
@@ -90,7 +90,7 @@ async function newest(world: LogWorld, key: string) {
 
 async function commit(world: LogWorld): Promise<void> {
   world.log.roll();
-  world.log.highWatermark = world.log.logEndOffset;
+  world.log.commitTo(world.log.logEndOffset);
   await world.settle(1_000);
 }
 

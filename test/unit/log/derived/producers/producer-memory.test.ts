@@ -254,7 +254,7 @@ describe('recent producers that do not fit', () => {
     log.updateConfig(follower.topicConfig);
     log.roll();
     await follower.appendDurably(makeBatch({ keys: ['k'] }));
-    log.highWatermark = log.flushedOffset;
+    log.commitTo(log.flushedOffset);
     await follower.settle(2 * follower.config.cleanerBackoffMs + 10_000);
     expect(log.compactedTo).toBe(COUNT);
     const copied = await worldWith(4 * MIB);

@@ -1,4 +1,5 @@
 import type { BrokerHeartbeat, HeartbeatResponse } from '../controller/brokers/heartbeat.ts';
+import { withTimeout } from '../env/abortable.ts';
 import type { Timer, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { BrokerEpoch, DamagedReplica, NodeId } from '../model/ids.ts';
@@ -64,9 +65,7 @@ export class BrokerLifecycle {
     if (this.#isOver) return;
     this.#wantsShutdown = true;
     this.#soon();
-    const timer = this.#deps.timers.after(maxWaitMs, () => this.#left.resolve());
-    await this.#left.promise;
-    timer.cancel();
+    await withTimeout(maxWaitMs, this.#deps.timers, () => this.#left.promise, undefined);
     this.stop();
   }
 

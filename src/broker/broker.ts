@@ -1,4 +1,5 @@
 import type { BrokerRegistration } from '../controller/brokers/register-broker.ts';
+import { PeriodicTask } from '../env/periodic-task.ts';
 import type { Log } from '../log/log.ts';
 import { canDegrade, type MetadataImage } from '../metadata/image.ts';
 import type { DiskReport } from '../model/disk-report.ts';
@@ -137,7 +138,7 @@ export class Broker {
       timers,
       logger,
       heartbeat: async (beat) => {
-        const stopProbing = this.#keepProbing();
+        const probing = this.#keepProbing();
         const response = await controller
           .heartbeat({
             ...beat,
@@ -145,7 +146,7 @@ export class Broker {
             pauseMs: pauseStats.pauseMs,
             disk: this.#probeDisk(),
           })
-          .finally(stopProbing);
+          .finally(() => probing.stop());
         if (response.news !== undefined) events.copy(response.news.events);
         this.#controllerHeardMs = this.services.clock.monotonicMs();
         return response;
@@ -165,17 +166,14 @@ export class Broker {
 
   /**
    * Heartbeats start the probes. But one may wait for a commit that this very disk holds up, and
-   * health must name the disk then. Returns the function that ends this.
+   * health must name the disk then.
    */
-  #keepProbing(): () => void {
-    const { timers } = this.services;
-    const probe = (): void => {
-      if (this.#hasLeftService) return;
-      this.#probeDisk();
-      timer = timers.after(LATE_PROBE_MS, probe);
-    };
-    let timer = timers.after(LATE_PROBE_MS, probe);
-    return () => timer.cancel();
+  #keepProbing(): PeriodicTask {
+    return new PeriodicTask(this.services, {
+      name: 'probe the disk',
+      intervalMs: LATE_PROBE_MS,
+      run: () => this.#hasLeftService || this.#probeDisk(),
+    }).start();
   }
 
   #replaced(error: Error): void {

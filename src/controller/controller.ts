@@ -1,6 +1,7 @@
 import type { AnySettingGroup } from '../config/parse-settings.ts';
 import type { CommitListener, WriteResult } from '../coordinator/coordinator-runtime.ts';
 import type { ShardLog } from '../coordinator/shard-log.ts';
+import { PeriodicTask, type PeriodicTaskDeps } from '../env/periodic-task.ts';
 import type { Random } from '../env/ports.ts';
 import { inertTopicSettings } from '../log/inert-settings.ts';
 import type { MetadataImage } from '../metadata/image.ts';
@@ -26,7 +27,6 @@ import type { EventLog } from './events/event-log.ts';
 import { eventsOf } from './events/events-of.ts';
 import { type ClusterIdentity, MetadataReplica } from './metadata-replica.ts';
 import { electPreferred } from './partitions/elect-leaders.ts';
-import { LeaderBalancer } from './partitions/leader-balancer.ts';
 import { type AdoptedLogs, adoptLogs } from './topics/adopt-logs.ts';
 import { TopicConfigRules } from './topics/topic-configs.ts';
 import { keepTopicDefaults } from './topics/topic-defaults.ts';
@@ -121,7 +121,9 @@ export class Controller {
    * Starts to fence brokers that are silent for the session timeout, and to return partitions to
    * their preferred leaders. For clusters of several nodes.
    */
-  keepSessions(deps: Pick<SessionKeeperDeps, 'clock' | 'timers' | 'pauseStats' | 'self'>): void {
+  keepSessions(
+    deps: Pick<SessionKeeperDeps, 'clock' | 'timers' | 'pauseStats' | 'self'> & PeriodicTaskDeps,
+  ): void {
     const { replica } = this;
     const { sessionTimeoutMs } = this.#context.config;
     const why = (first: NodeId) => ({
@@ -142,18 +144,23 @@ export class Controller {
       !replica.image.degradedBrokers.has(node) &&
       !this.#withDamage.has(node) &&
       damping.mayLead(node, deps.clock.monotonicMs());
-    const balancer = new LeaderBalancer(balanceIntervalMs, deps.timers, () =>
+    const balance = (): Promise<void> =>
       this.write(
         (image) => ({
           records: electPreferred(image, BALANCED_AT_A_TIME, mayLead),
           response: undefined,
         }),
         'the preferred leaders are in sync again',
-      ),
-    );
+      ).catch((error: unknown) => {
+        // Another node is the active controller now, or there was too much to do.
+        if (!(error instanceof ApiError)) throw error;
+      });
+    const balancing = { name: 'balance leaders', intervalMs: balanceIntervalMs, run: balance };
+    let balancer: PeriodicTask | undefined;
     replica.whenActive((isActive) => {
       sessions.setActive(isActive);
-      balancer.setActive(isActive);
+      balancer?.stop();
+      balancer = isActive ? new PeriodicTask(deps, balancing).start() : undefined;
       // If this is refused, another node has become the active controller and writes its own
       // defaults.
       if (isActive) this.keepTopicDefaults().catch(() => {});

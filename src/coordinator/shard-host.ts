@@ -1,4 +1,4 @@
-import { nextTurn } from '../env/abortable.ts';
+import { nextTurn, withTimeout } from '../env/abortable.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { NodeId, TopicPartition } from '../model/ids.ts';
@@ -211,14 +211,13 @@ export class ShardHost<State, Rec, Service extends ShardService> {
     const { whyWaiting } = shard;
     if (whyWaiting !== undefined)
       throw new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS, whyWaiting);
-    const late = Promise.withResolvers<never>();
-    const timer = this.#deps.timers.after(LOAD_MAX_WAIT_MS, () =>
-      late.reject(new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS)),
+    const service = await withTimeout(
+      LOAD_MAX_WAIT_MS,
+      this.#deps.timers,
+      () => loading,
+      undefined,
     );
-    try {
-      return await Promise.race([loading, late.promise]);
-    } finally {
-      timer.cancel();
-    }
+    if (service === undefined) throw new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS);
+    return service;
   }
 }

@@ -1,4 +1,4 @@
-import type { Timer } from '../env/ports.ts';
+import { PeriodicTask } from '../env/periodic-task.ts';
 import type { Caller } from '../model/caller.ts';
 import { MemoryPool } from '../model/memory-pool.ts';
 import { RpcCode, RpcError } from '../rpc/transport.ts';
@@ -32,10 +32,17 @@ export class PendingLeaves {
   readonly #leaves = new Map<string, Leave>();
   readonly #memory = new MemoryPool<string>(MAX_BYTES);
   readonly #closed = new AbortController();
-  #timer: Timer | undefined;
+  readonly #task: PeriodicTask;
 
   constructor(node: GatewayNode) {
     this.#node = node;
+    this.#task = new PeriodicTask(node.env, {
+      name: 'tell nodes of members that have left',
+      intervalMs: RETRY_MS,
+      run: () => this.#sendAll(),
+      isNeeded: () => this.#leaves.size > 0,
+      signal: this.#closed.signal,
+    });
   }
 
   /** Replaces the calls that wait for this member. */
@@ -46,25 +53,19 @@ export class PendingLeaves {
     this.#leaves.set(key, { nodeId: cursor.node, caller, calls, untilMs, isSending: false });
     this.#memory.reserve(key, [caller.principal], bytes);
     while (this.#memory.freeBytes < 0) this.#delete(this.#memory.evictionOrder().next().value!);
-    this.#sendLater();
+    this.#task.start();
   }
 
   close(): void {
     this.#closed.abort();
-    this.#timer?.cancel();
   }
 
-  #sendLater(): void {
+  #sendAll(): void {
     const { env, routes } = this.#node;
-    if (this.#leaves.size === 0 || this.#closed.signal.aborted) return;
-    this.#timer ??= env.timers.after(RETRY_MS, () => {
-      this.#timer = undefined;
-      for (const [key, leave] of this.#leaves) {
-        if (leave.untilMs < env.clock.monotonicMs()) this.#delete(key);
-        else if (!leave.isSending && routes.isInService(leave.nodeId)) void this.#send(key, leave);
-      }
-      this.#sendLater();
-    });
+    for (const [key, leave] of this.#leaves) {
+      if (leave.untilMs < env.clock.monotonicMs()) this.#delete(key);
+      else if (!leave.isSending && routes.isInService(leave.nodeId)) void this.#send(key, leave);
+    }
   }
 
   async #send(key: string, leave: Leave): Promise<void> {

@@ -5,7 +5,8 @@ import { gunzip, gzip } from 'node:zlib';
 import { CorruptError } from '../codec/reader.ts';
 import { orAbort } from '../env/abortable.ts';
 import { SerialQueue } from '../env/concurrency.ts';
-import type { Clock, Timer, Timers } from '../env/ports.ts';
+import { PeriodicTask } from '../env/periodic-task.ts';
+import type { Clock, Timers } from '../env/ports.ts';
 import { TimeSlices } from '../env/time-slices.ts';
 import { ANONYMOUS } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
@@ -55,7 +56,7 @@ export class HttpApi {
   readonly #zlib = new SerialQueue();
   readonly #open = new Map<Socket, Set<Exchange>>();
   readonly #streams = new Set<Exchange>();
-  #ticker: Timer | undefined;
+  readonly #stalls: PeriodicTask;
   #isStopping = false;
 
   constructor(deps: HttpApiDeps) {
@@ -63,7 +64,11 @@ export class HttpApi {
     this.#credentials = new CredentialsReader(deps.proxies);
     this.#slices = new TimeSlices(deps.clock, deps.timers);
     this.#unsent = new UnsentMessages(deps.limits);
-    this.#tick();
+    this.#stalls = new PeriodicTask(deps, {
+      name: 'end stalled readers',
+      intervalMs: deps.limits.stalledReaderMs / STALL_TICKS,
+      run: () => this.#unsent.tick(),
+    }).start();
   }
 
   /** Answers the request of `response`. It never rejects. */
@@ -94,19 +99,13 @@ export class HttpApi {
   /** Ends the streams, and each other connection after its response. */
   stop(): void {
     this.#isStopping = true;
-    this.#ticker?.cancel();
+    this.#stalls.stop();
     for (const open of this.#open.values()) for (const exchange of open) exchange.endKeepAlive();
     for (const stream of this.#streams) stream.abort(new ApiError(Errors.BROKER_STOPPING));
   }
 
   get hasOpenCalls(): boolean {
     return [...this.#open.values()].some((open) => open.size > 0);
-  }
-
-  #tick(): void {
-    const { timers, limits } = this.#deps;
-    this.#unsent.tick();
-    this.#ticker = timers.after(limits.stalledReaderMs / STALL_TICKS, () => this.#tick());
   }
 
   /** Undefined if the client has pipelined too many requests. */

@@ -1,3 +1,4 @@
+import { withTimeout } from '../env/abortable.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import type { NodeId } from '../model/ids.ts';
 import type { Partition } from './partition.ts';
@@ -54,24 +55,13 @@ export class Confirmations {
   async #askFollowers(partition: Partition): Promise<boolean> {
     const { inSync } = partition;
     if (inSync === null || !inSync.hasMinInSync || !inSync.hasOthers) return false;
-    const late = Promise.withResolvers<boolean[]>();
-    const timer = this.#deps.timers.after(FOLLOWERS_MS, () => late.resolve([false]));
-    const echoes = [...inSync.mayLead].map((node) => this.#deps.echo(node, partition));
-    const responses = await Promise.race([Promise.all(echoes), late.promise]);
-    timer.cancel();
-    return !responses.includes(false);
+    const echoes = () =>
+      Promise.all([...inSync.mayLead].map((node) => this.#deps.echo(node, partition)));
+    return !(await withTimeout(FOLLOWERS_MS, this.#deps.timers, echoes, [false])).includes(false);
   }
 
-  async #askController(): Promise<boolean> {
-    const late = new AbortController();
-    const timer = this.#deps.timers.after(CONTROLLER_MS, () => late.abort());
-    try {
-      await this.#deps.catchUp(late.signal);
-      return true;
-    } catch {
-      return false;
-    } finally {
-      timer.cancel();
-    }
+  #askController(): Promise<boolean> {
+    const catchUp = (late: AbortSignal) => this.#deps.catchUp(late).then(() => true);
+    return withTimeout(CONTROLLER_MS, this.#deps.timers, catchUp, false).catch(() => false);
   }
 }

@@ -1,3 +1,4 @@
+import { withTimeout } from '../env/abortable.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import { type Problem, problemKinds } from '../model/problems.ts';
 import type { Logger } from '../telemetry/logger.ts';
@@ -47,10 +48,7 @@ export class HealthMetric {
     const { clock, timers, isReporter } = this.#dependencies;
     if (!isReporter()) return this.#clear();
     if (clock.monotonicMs() < this.#dueMs) return;
-    const late = Promise.withResolvers<void>();
-    const timer = timers.after(SCRAPE_WAIT_MS, late.resolve);
-    await Promise.race([this.#check(), late.promise]);
-    timer.cancel();
+    await withTimeout(SCRAPE_WAIT_MS, timers, () => this.#check(), undefined);
   }
 
   async #check(): Promise<void> {

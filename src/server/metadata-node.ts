@@ -6,6 +6,7 @@ import type { ControllerConfig } from '../controller/controller-config.ts';
 import { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import { QuorumAdmin, successors } from '../controller/quorum-admin.ts';
+import { withTimeout } from '../env/abortable.ts';
 import type { PauseStats } from '../env/pause-watch.ts';
 import type { Env } from '../env/ports.ts';
 import { clusterDefaults, type TopicLogConfig, topicLogSettings } from '../log/topic-config.ts';
@@ -13,7 +14,9 @@ import { isActive } from '../metadata/image.ts';
 import { lastRegistrations } from '../metadata/registrations.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type BrokerEpoch, NO_BROKER_EPOCH, type NodeId } from '../model/ids.ts';
+import { makeBackground } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
+import { noMetrics } from '../telemetry/no-metrics.ts';
 import type { PeerServer } from './peers/peer-server.ts';
 import type { DataDirectory } from './storage/data-directory.ts';
 
@@ -30,6 +33,7 @@ export class MetadataNode {
   readonly events: EventLog;
   readonly #data: DataDirectory;
   readonly #env: Env;
+  readonly #logger: Logger;
   readonly #peers: PeerServer | undefined;
   readonly #local: ControllerNode;
   readonly #closing = new AbortController();
@@ -49,6 +53,7 @@ export class MetadataNode {
     const { nodeId, directoryId } = identity;
     this.#data = data;
     this.#env = env;
+    this.#logger = logger;
     this.events = new EventLog(env.clock, logger);
     this.#peers = peers;
     const cluster = {
@@ -109,7 +114,8 @@ export class MetadataNode {
     await this.#peers.listen(this.#local, broker);
     await this.#peers.enter(registrations);
     const self = { ...identity, incarnationId: this.#peers.incarnationId };
-    this.#local.controller.keepSessions({ ...this.#env, pauseStats, self });
+    const background = makeBackground(this.#logger, noMetrics);
+    this.#local.controller.keepSessions({ ...this.#env, background, pauseStats, self });
     this.#local.controller.watchDisks({
       clock: this.#env.clock,
       transferLeadership: (isSuitable) => this.handOver(isSuitable),
@@ -145,10 +151,8 @@ export class MetadataNode {
     if (this.#peers === undefined || this.replica.runtime === null) return false;
     const next = successors(quorum.status).find(({ member }) => isSuitable(member.id));
     if (next === undefined) return false;
-    const late = Promise.withResolvers<void>();
-    const timer = this.#env.timers.after(HAND_OVER_MS, () => late.resolve());
-    await Promise.race([quorum.transferLeadership(next.member).catch(() => {}), late.promise]);
-    timer.cancel();
+    const transfer = () => quorum.transferLeadership(next.member).catch(() => {});
+    await withTimeout(HAND_OVER_MS, this.#env.timers, transfer, undefined);
     return true;
   }
 

@@ -7,7 +7,7 @@ import { checkUnknown, type GivenSettings, parseSettings } from '../config/parse
 import { lazySettingValues } from '../config/setting-values.ts';
 import { withoutUnitKeys } from '../config/unit-keys.ts';
 import { controllerSettings } from '../controller/controller-config.ts';
-import { delay } from '../env/abortable.ts';
+import { delay, withTimeout } from '../env/abortable.ts';
 import { PauseWatch } from '../env/pause-watch.ts';
 import type { Env } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
@@ -531,16 +531,8 @@ export class Server {
   /** Returns false if the disk does not finish in time, as an fsync can hang for ever. */
   async #closeData(): Promise<boolean> {
     const limitMs = Math.max(this.#config.shutdownTimeoutMs, MIN_CLOSE_MS);
-    const late = Promise.withResolvers<false>();
-    const timer = this.#deps.env.timers.after(limitMs, () => late.resolve(false));
-    const closed = Promise.resolve(this.#data?.close()).then(() => true as const);
-    try {
-      if (await Promise.race([closed, late.promise])) return true;
-    } finally {
-      timer.cancel();
-    }
-    // A failure after the time limit must not end the process.
-    closed.catch(() => {});
+    const close = () => Promise.resolve(this.#data?.close()).then(() => true);
+    if (await withTimeout(limitMs, this.#deps.env.timers, close, false)) return true;
     this.#deps.logger.error(
       { waitedMs: limitMs },
       'stopped without the disk, which does not answer: the next start recovers the logs',

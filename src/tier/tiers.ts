@@ -1,6 +1,5 @@
 import { Semaphore } from '../env/concurrency.ts';
-import type { Timer } from '../env/ports.ts';
-import { afterOrSkip } from '../env/test-time.ts';
+import { PeriodicTask } from '../env/periodic-task.ts';
 import { TimeSlices } from '../env/time-slices.ts';
 import type { RemoteLogs } from '../log/remote-logs.ts';
 import { emptyImage, type MetadataImage } from '../metadata/image.ts';
@@ -47,7 +46,7 @@ export class Tiers {
   readonly #enabled = new Set<TopicId>();
   #replicas = new Map<Partition, TieredReplica>();
   #image: MetadataImage = emptyImage;
-  #timer: Timer | undefined;
+  readonly #ticks: PeriodicTask;
   #wasFoundFree = false;
   #isStopped = false;
 
@@ -66,6 +65,13 @@ export class Tiers {
     this.bucket = bucket;
     this.ownership = ownership;
     this.#reader = reader;
+    this.#ticks = new PeriodicTask(deps, {
+      name: 'look after tiered topics',
+      intervalMs: tierConfig.taskIntervalMs,
+      run: () => this.#tick(),
+      isNeeded: () => this.#isUsed || this.#mustProbe,
+      firesOnSkip: true,
+    });
     this.#deps = { ...deps, ownership, uploader: new Uploader(this.#throttle, deps), permits };
     this.#slices = new TimeSlices(clock, timers);
     this.#claiming = new Task('use the bucket', deps);
@@ -156,12 +162,12 @@ export class Tiers {
         { topics, url: remoteStore!.location },
         'old records of topics move to the bucket',
       );
-    this.#tickLater();
+    this.#ticks.start();
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#timer?.cancel();
+    this.#ticks.stop();
     this.bucket.close();
     this.#throttle.close();
   }
@@ -197,18 +203,9 @@ export class Tiers {
     this.#wasFoundFree = true;
   }
 
-  #tickLater(): void {
-    const { tierConfig, background } = this.#deps;
-    const isUsed =
-      this.#enabled.size > 0 || this.#replicas.size > 0 || this.#image.tiers.claim !== undefined;
-    if (this.#timer !== undefined || this.#isStopped || !(isUsed || this.#mustProbe)) return;
-    this.#timer = afterOrSkip(this.#deps, tierConfig.taskIntervalMs, () => {
-      const ticked = this.#tick().finally(() => {
-        this.#timer = undefined;
-        this.#tickLater();
-      });
-      background('look after tiered topics', ticked);
-    });
+  get #isUsed(): boolean {
+    const hasClaim = this.#image.tiers.claim !== undefined;
+    return this.#enabled.size > 0 || this.#replicas.size > 0 || hasClaim;
   }
 
   async #tick(): Promise<void> {

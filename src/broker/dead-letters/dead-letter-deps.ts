@@ -1,6 +1,7 @@
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import type { MetadataReplica } from '../../controller/metadata-replica.ts';
 import { unknownQueue } from '../../controller/queues/queues.ts';
+import { withTimeout } from '../../env/abortable.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
 import {
   type MetadataImage,
@@ -65,17 +66,10 @@ export async function awaitMetadata(
   { timers, metadata, controller }: DeadLetterDeps,
   position?: number,
 ): Promise<MetadataImage> {
-  const late = new AbortController();
-  const timer = timers.after(WAIT_MS, () =>
-    late.abort(new ApiError(Errors.REQUEST_TIMED_OUT, 'the broker cannot get the newest metadata')),
-  );
-  try {
-    await metadata.reached(
-      position ?? (await controller.currentPosition(late.signal)),
-      late.signal,
-    );
-    return metadata.image;
-  } finally {
-    timer.cancel();
-  }
+  const reach = async (late: AbortSignal): Promise<boolean> => {
+    await metadata.reached(position ?? (await controller.currentPosition(late)), late);
+    return true;
+  };
+  if (await withTimeout(WAIT_MS, timers, reach, false)) return metadata.image;
+  throw new ApiError(Errors.REQUEST_TIMED_OUT, 'the broker cannot get the newest metadata');
 }

@@ -1,5 +1,5 @@
-import type { Clock, Timer, Timers } from '../../env/ports.ts';
-import { afterOrSkip } from '../../env/test-time.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
 import type { Log } from '../../log/log.ts';
 import type { LogDirectory } from '../../log/log-directory.ts';
 import { type TopicLogConfig, topicLogConfig } from '../../log/topic-config.ts';
@@ -45,7 +45,7 @@ export class ErasureSchedule {
   readonly #work: ErasureWork;
   readonly #stopping = new AbortController();
   #attempts = new WeakMap<Log, Attempt>();
-  #timer: Timer | undefined;
+  #task: PeriodicTask | undefined;
   #checking: Promise<void> | undefined;
 
   constructor(deps: ErasureScheduleDeps, work: ErasureWork) {
@@ -54,19 +54,20 @@ export class ErasureSchedule {
   }
 
   start(): void {
-    if (this.#timer !== undefined || this.#stopping.signal.aborted) return;
-    this.#timer = afterOrSkip(this.#deps, this.#deps.logs.cleaner.backoffMs, () => {
-      this.#timer = undefined;
-      this.start();
-      this.beginCheck();
-      return Promise.allSettled([this.#checking]);
-    });
-    this.#timer.unref();
+    this.#task ??= new PeriodicTask(this.#deps, {
+      name: `erase ${this.#work.name}`,
+      intervalMs: this.#deps.logs.cleaner.backoffMs,
+      run: () => {
+        this.beginCheck();
+        return Promise.allSettled([this.#checking]);
+      },
+      firesOnSkip: true,
+      signal: this.#stopping.signal,
+    }).start();
   }
 
   stop(): void {
     this.#stopping.abort();
-    this.#timer?.cancel();
   }
 
   /** Makes all logs due. */

@@ -1,4 +1,5 @@
-import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
+import type { Clock, Random, Timers } from '../../env/ports.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { MAX_TOPIC_NAME_LENGTH } from '../../model/ids.ts';
 import { type Counter, type Family, type Metrics, readGauge } from '../../telemetry/metrics.ts';
@@ -75,7 +76,7 @@ export class FetchSessionCache {
   readonly #byOwner = new Map<string, Usage>();
   readonly #evictions: Family<Counter>;
   readonly #declined: Counter;
-  #expiry: Timer | undefined;
+  readonly #expiry: PeriodicTask;
 
   constructor(config: BrokerConfig, deps: FetchSessionCacheDeps) {
     const { metrics, ending } = deps;
@@ -107,7 +108,13 @@ export class FetchSessionCache {
         'Fetches that asked for a session, and were served without one.',
       )
       .labels();
-    ending.addEventListener('abort', () => this.#expiry?.cancel());
+    this.#expiry = new PeriodicTask(deps, {
+      name: 'end idle fetch sessions',
+      intervalMs: IDLE_MS / 4,
+      run: () => this.#evictIdle(),
+      isNeeded: () => this.#sessions.size > 0,
+      signal: ending,
+    });
   }
 
   /** Returns undefined if the request is to be served without a session. */
@@ -161,7 +168,7 @@ export class FetchSessionCache {
     const session = { id, owner, partitions, nextEpoch: 1, usedMs, pending: null };
     this.#sessions.set(id, session);
     this.#count(owner, 1, partitions.size);
-    this.#scheduleExpiry();
+    this.#expiry.start();
     return session;
   }
 
@@ -221,16 +228,10 @@ export class FetchSessionCache {
     return true;
   }
 
-  #scheduleExpiry(): void {
-    const { timers, clock, ending } = this.#deps;
-    if (this.#sessions.size === 0 || ending.aborted) return;
-    this.#expiry ??= timers.after(IDLE_MS / 4, () => {
-      this.#expiry = undefined;
-      const oldestMs = clock.monotonicMs() - IDLE_MS;
-      for (const session of this.#sessions.values())
-        if (session.pending === null && session.usedMs <= oldestMs) this.#evict(session, 'idle');
-      this.#scheduleExpiry();
-    });
+  #evictIdle(): void {
+    const oldestMs = this.#deps.clock.monotonicMs() - IDLE_MS;
+    for (const session of this.#sessions.values())
+      if (session.pending === null && session.usedMs <= oldestMs) this.#evict(session, 'idle');
   }
 
   #evict(session: Session, reason: 'idle' | 'capacity'): void {

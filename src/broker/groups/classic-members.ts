@@ -1,5 +1,5 @@
 import { coordinatorError } from '../../coordinator/shard-errors.ts';
-import type { Timer } from '../../env/ports.ts';
+import { Alarm } from '../../env/alarm.ts';
 import { ClassicGroup } from '../../group/classic-group.ts';
 import {
   type DescribedGroup,
@@ -11,12 +11,10 @@ import { Errors, type ProtocolError } from '../../model/errors.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
 
-/** A group with members, and the timer that expires their sessions. */
+/** A group with members, and the alarm that expires their sessions. */
 interface Active {
   readonly group: ClassicGroup;
-  timer: Timer | undefined;
-  /** When the timer fires. */
-  timerMs: number;
+  readonly alarm: Alarm;
   /** Since when members have waited for their assignments, or null if none waits. */
   unsettledSinceMs: number | null;
 }
@@ -46,8 +44,8 @@ export class ClassicMembers {
   /** Answers all waiting members, as this broker no longer coordinates them. */
   end(): void {
     this.#isEnded = true;
-    for (const { group, timer } of this.#active.values()) {
-      timer?.cancel();
+    for (const { group, alarm } of this.#active.values()) {
+      alarm.cancel();
       group.abandon(Errors.NOT_COORDINATOR, this.#nowMs);
     }
     this.#active.clear();
@@ -145,17 +143,22 @@ export class ClassicMembers {
     );
     const active: Active = {
       group,
-      timer: undefined,
-      timerMs: Number.POSITIVE_INFINITY,
+      alarm: new Alarm(this.#deps, () =>
+        this.#guarded(
+          groupId,
+          (group) => group.expire(this.#nowMs),
+          () => {},
+        ),
+      ),
       unsettledSinceMs: null,
     };
     this.#active.set(groupId, active);
-    this.#arm(groupId, active);
+    this.#arm(active);
     return active;
   }
 
   forget(groupId: string): void {
-    this.#active.get(groupId)?.timer?.cancel();
+    this.#active.get(groupId)?.alarm.cancel();
     this.#active.delete(groupId);
   }
 
@@ -165,7 +168,7 @@ export class ClassicMembers {
     if (active === undefined) return;
     this.#measure(active);
     if (active.group.isAbandoned) this.forget(groupId);
-    else this.#arm(groupId, active);
+    else this.#arm(active);
   }
 
   #measure(active: Active): void {
@@ -177,19 +180,7 @@ export class ClassicMembers {
     }
   }
 
-  /** A timer that fires too early does no harm, so heartbeats need not move it. */
-  #arm(groupId: string, active: Active): void {
-    const { deadlineMs } = active.group;
-    if (deadlineMs >= active.timerMs || this.#isEnded) return;
-    active.timer?.cancel();
-    active.timerMs = deadlineMs;
-    active.timer = this.#deps.timers.after(Math.max(0, deadlineMs - this.#nowMs), () => {
-      active.timerMs = Number.POSITIVE_INFINITY;
-      this.#guarded(
-        groupId,
-        (group) => group.expire(this.#nowMs),
-        () => {},
-      );
-    });
+  #arm({ alarm, group }: Active): void {
+    if (!this.#isEnded) alarm.ringBy(group.deadlineMs);
   }
 }

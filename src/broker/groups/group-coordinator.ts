@@ -1,9 +1,9 @@
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import type { NewTopic } from '../../controller/topics/create-topics.ts';
 import { type Coverage, ShardHost, type ShardKind } from '../../coordinator/shard-host.ts';
-import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
+import type { Clock, Random, Timers } from '../../env/ports.ts';
 import { randomId } from '../../env/random-id.ts';
-import { afterOrSkip } from '../../env/test-time.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
 import {
   type DescribedGroup,
@@ -84,9 +84,7 @@ export class GroupCoordinator implements TopicListener {
   #image: MetadataImage | undefined;
   /** The ACLs that were enforced then. They decide what a regular expression stands for. */
   #acls: MetadataImage['access']['acls'] | undefined;
-  #sweep: Timer | undefined;
-  #lagTimer: Timer | undefined;
-  #isStopped = false;
+  readonly #stopping = new AbortController();
 
   constructor(config: GroupConfig, deps: GroupCoordinatorDeps) {
     this.#config = config;
@@ -97,8 +95,21 @@ export class GroupCoordinator implements TopicListener {
       createTopic: (topic) => this.#createTopic(topic),
     });
     this.#slices = new TimeSlices(deps.clock, deps.timers);
-    this.#sweepLater();
-    if (config.lagMaxSeries > 0) this.#measureLagLater();
+    const { signal } = this.#stopping;
+    new PeriodicTask(deps, {
+      name: 'delete offsets of groups that have expired',
+      intervalMs: config.retentionCheckMs,
+      run: () => this.#expireOffsets(),
+      firesOnSkip: true,
+      signal,
+    }).start();
+    new PeriodicTask(deps, {
+      name: 'measure the lag of consumer groups',
+      intervalMs: config.lagIntervalMs,
+      run: () => this.#measureLag(),
+      isNeeded: () => config.lagMaxSeries > 0,
+      signal,
+    }).start();
   }
 
   /** Takes over the groups that this broker is to coordinate now. */
@@ -120,9 +131,7 @@ export class GroupCoordinator implements TopicListener {
   }
 
   stop(): void {
-    this.#isStopped = true;
-    this.#sweep?.cancel();
-    this.#lagTimer?.cancel();
+    this.#stopping.abort();
     this.#host.stop();
   }
 
@@ -326,38 +335,22 @@ export class GroupCoordinator implements TopicListener {
     return created?.error;
   }
 
-  #measureLagLater(): void {
-    this.#lagTimer = this.#deps.timers.after(this.#config.lagIntervalMs, () =>
-      this.#deps.background('measure the lag of consumer groups', this.#measureLag()),
-    );
-  }
-
   async #measureLag(): Promise<void> {
     const shards = this.#host.loaded
       .map(({ committed }) => committed)
       .filter(({ offsets }) => offsets.size > 0);
     const deps = { ...this.#deps, nextTurn: this.#host.nextTurn };
-    try {
-      this.#deps.meters.measuredLags(await largestLags(shards, this.#config.lagMaxSeries, deps));
-    } finally {
-      if (!this.#isStopped) this.#measureLagLater();
-    }
+    this.#deps.meters.measuredLags(await largestLags(shards, this.#config.lagMaxSeries, deps));
   }
 
-  #sweepLater(): void {
-    this.#sweep = afterOrSkip(this.#deps, this.#config.retentionCheckMs, () => {
-      const { loaded, nextTurn } = this.#host;
-      const expired = Promise.all(loaded.map(({ offsets }) => offsets.expire(nextTurn)));
-      this.#deps.background(
-        'delete offsets of groups that have expired',
-        expired.catch((error: unknown) => {
-          // If the shard has moved, its new coordinator will expire these offsets.
-          if (!(error instanceof ApiError)) throw error;
-        }),
-      );
-      this.#sweepLater();
-      return Promise.allSettled([expired]);
-    });
+  async #expireOffsets(): Promise<void> {
+    const { loaded, nextTurn } = this.#host;
+    try {
+      await Promise.all(loaded.map(({ offsets }) => offsets.expire(nextTurn)));
+    } catch (error) {
+      // If the shard has moved, its new coordinator will expire these offsets.
+      if (!(error instanceof ApiError)) throw error;
+    }
   }
 }
 

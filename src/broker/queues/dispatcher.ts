@@ -1,5 +1,5 @@
+import { Alarm } from '../../env/alarm.ts';
 import type { Timer } from '../../env/ports.ts';
-import { afterOrSkip } from '../../env/test-time.ts';
 import { topicByName } from '../../metadata/image.ts';
 import {
   controlsOf,
@@ -61,7 +61,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   #isAwake = false;
   #isDraining = false;
   #isEnded = false;
-  #dueTimer: { readonly dueMs: number; readonly timer: Timer } | undefined;
+  readonly #due: Alarm;
   #checkTimer: Timer | undefined;
   #memoryTimer: Timer | undefined;
 
@@ -69,6 +69,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     this.queue = queue;
     this.#deps = { ...deps, logger: deps.logger.child({ queue: queue.name }) };
     this.#leads = new PartitionLeads(this, this.#deps);
+    this.#due = new Alarm(deps, () => this.wake(), { firesOnSkip: true });
   }
 
   get wantsJobs(): boolean {
@@ -103,7 +104,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     this.#isEnded = true;
     for (const worker of this.#workers) worker.fail(error);
     this.follow(this.queue, []);
-    this.#dueTimer?.timer.cancel();
+    this.#due.cancel();
     this.#checkTimer?.cancel();
     this.#memoryTimer?.cancel();
     this.#leads.release();
@@ -417,7 +418,8 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     let dueMs = Number.POSITIVE_INFINITY;
     for (const ring of this.#openRings)
       dueMs = Math.min(dueMs, ring.readAhead(readers, nowMs, monotonicMs));
-    this.#wakeAt(dueMs, nowMs);
+    if (dueMs < Number.POSITIVE_INFINITY)
+      this.#due.ringBy(monotonicMs + Math.min(dueMs - nowMs, LONGEST_SLEEP_MS));
   }
 
   /** Claims, lists and drops need the blocked records, also while no job is handed out. */
@@ -426,16 +428,6 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     this.#isScanning = this.#partitions.values().some(needsScan);
     if (this.#isScanning && partition === undefined) this.awaitMemory();
     partition?.reader.scan();
-  }
-
-  #wakeAt(dueMs: number, nowMs: number): void {
-    if (dueMs >= (this.#dueTimer?.dueMs ?? Number.POSITIVE_INFINITY)) return;
-    this.#dueTimer?.timer.cancel();
-    const timer = afterOrSkip(this.#deps, Math.min(dueMs - nowMs, LONGEST_SLEEP_MS), () => {
-      this.#dueTimer = undefined;
-      this.wake();
-    });
-    this.#dueTimer = { dueMs, timer };
   }
 
   #checkLater(): void {

@@ -1,4 +1,4 @@
-import type { Timer } from '../../env/ports.ts';
+import { Alarm } from '../../env/alarm.ts';
 import type { KeyLimits } from '../../metadata/metadata-records.ts';
 import { controlsOf } from '../../metadata/queues.ts';
 import { keyHashOf } from '../../queue/busy-key.ts';
@@ -7,9 +7,6 @@ import type { PartitionJobs } from '../../queue/partition-jobs.ts';
 import type { Offer } from './job-records.ts';
 import type { PartitionMemory } from './partition-memory.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
-
-/** A large burst may take longer to recover than a timer can wait. */
-const LONGEST_SLEEP_MS = 3_600_000;
 
 /** A job from before `perKey`, or from a backup, has no hash until its record is read. */
 const hashOf = (job: Job, key: Uint8Array | undefined): number =>
@@ -22,7 +19,7 @@ export class KeyGate {
   readonly #owner: PartitionOwner;
   readonly #deps: QueueDeps;
   #limits: KeyLimits | undefined;
-  #check: { readonly ms: number; readonly timer: Timer } | undefined;
+  readonly #alarm: Alarm;
 
   constructor(
     jobs: PartitionJobs,
@@ -34,7 +31,11 @@ export class KeyGate {
     this.#memory = memory;
     this.#owner = owner;
     this.#deps = deps;
-    owner.signal.addEventListener('abort', () => this.#check?.timer.cancel());
+    this.#alarm = new Alarm(deps, () => {
+      this.releaseReady();
+      owner.wake();
+    });
+    owner.signal.addEventListener('abort', () => this.#alarm.cancel());
   }
 
   get applies(): boolean {
@@ -82,15 +83,7 @@ export class KeyGate {
     const { bytes } = throttle;
     for (const job of throttle.takeReady(nowMs)) this.#jobs.release(job);
     if (throttle.bytes < bytes) this.#memory.charge();
-    const ms = throttle.nextCheckMs;
-    if (ms >= (this.#check?.ms ?? Number.POSITIVE_INFINITY)) return;
-    this.#check?.timer.cancel();
-    const timer = this.#deps.timers.after(Math.min(Math.ceil(ms - nowMs), LONGEST_SLEEP_MS), () => {
-      this.#check = undefined;
-      this.releaseReady();
-      this.#owner.wake();
-    });
-    this.#check = { ms, timer };
+    this.#alarm.ringBy(throttle.nextCheckMs);
   }
 
   get #nowMs(): number {

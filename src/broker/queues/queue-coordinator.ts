@@ -1,7 +1,8 @@
 import type { CoordinatorRuntime } from '../../coordinator/coordinator-runtime.ts';
 import type { KeyedBytes } from '../../coordinator/partition-log.ts';
 import { ShardHost, type ShardHostDeps } from '../../coordinator/shard-host.ts';
-import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import {
   controlsOf,
@@ -139,12 +140,11 @@ export class QueueCoordinator {
 /** A shard in service. Now and then it deletes the states of queues and topics that are gone. */
 class QueueShard {
   readonly runtime: CoordinatorRuntime<QueueStates, StateRecord, KeyedBytes>;
-  readonly #timers: Timers;
   readonly #image: () => MetadataImage;
   readonly #clock: Clock;
   /** By queue id. */
   readonly #allowances = new Map<number, Allowances>();
-  #sweep: Timer;
+  readonly #sweep: PeriodicTask;
 
   constructor(
     runtime: QueueShard['runtime'],
@@ -153,9 +153,10 @@ class QueueShard {
   ) {
     this.#clock = clock;
     this.runtime = runtime;
-    this.#timers = timers;
     this.#image = image;
-    this.#sweep = timers.after(SWEEP_MS, () => this.#removeGone());
+    // The shard's timers end the shard if a run throws.
+    const sweep = { name: 'forget queues', intervalMs: SWEEP_MS, run: () => this.#removeGone() };
+    this.#sweep = new PeriodicTask({ timers }, sweep).start();
   }
 
   allow(request: AllowJobsRequest): AllowJobsResponse {
@@ -171,11 +172,10 @@ class QueueShard {
   }
 
   end(): void {
-    this.#sweep.cancel();
+    this.#sweep.stop();
   }
 
   #removeGone(): void {
-    this.#sweep = this.#timers.after(SWEEP_MS, () => this.#removeGone());
     const isGone = goneIn(this.#image());
     for (const queueId of this.#allowances.keys())
       if (isGone(queueId, '')) this.#allowances.delete(queueId);

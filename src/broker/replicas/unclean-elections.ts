@@ -5,7 +5,8 @@ import {
   type Ranking,
   uncleanCandidates,
 } from '../../controller/partitions/elect-leaders.ts';
-import type { Timer, Timers } from '../../env/ports.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
+import type { Timers } from '../../env/ports.ts';
 import {
   isActive,
   liveTopics,
@@ -68,7 +69,6 @@ interface Ranked extends Ranking {
 export class UncleanElections {
   readonly #deps: UncleanElectionDeps;
   readonly #stopped = new AbortController();
-  #timer: Timer | undefined;
 
   constructor(deps: UncleanElectionDeps) {
     this.#deps = deps;
@@ -79,14 +79,15 @@ export class UncleanElections {
    * holds them.
    */
   start(): void {
-    this.#timer = this.#deps.timers.after(LOOK_MS, () => {
-      this.start();
-      if (this.#deps.isActive()) this.#deps.background('elect leaders', this.#electAllowed());
-    });
+    new PeriodicTask(this.#deps, {
+      name: 'elect leaders',
+      intervalMs: LOOK_MS,
+      run: () => this.#deps.isActive() && this.#electAllowed(),
+      signal: this.#stopped.signal,
+    }).start();
   }
 
   stop(): void {
-    this.#timer?.cancel();
     this.#stopped.abort(new ApiError(Errors.BROKER_STOPPING, 'the broker has stopped'));
   }
 

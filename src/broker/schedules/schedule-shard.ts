@@ -1,6 +1,7 @@
 import { onHeap, ShardMemory } from '../../coordinator/shard-memory.ts';
+import { Alarm } from '../../env/alarm.ts';
 import type { SerialQueue } from '../../env/concurrency.ts';
-import type { Random, SkipCondition, Timer } from '../../env/ports.ts';
+import type { Random, SkipCondition } from '../../env/ports.ts';
 import type { TimeSlices } from '../../env/time-slices.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { REUSED_ID, sequenceOf } from '../../model/fingerprints.ts';
@@ -109,7 +110,7 @@ export class ScheduleShard {
   readonly #busy = new Map<Target, number>();
   /** The targets that have taken their outbox, until the log says so. */
   readonly #arrived = new Set<Target>();
-  #wake: { readonly atMs: number; readonly timer: Timer } | null = null;
+  #alarm: Alarm | undefined;
   #lastRoundMs = Number.NEGATIVE_INFINITY;
   #warnedMs = Number.NEGATIVE_INFINITY;
 
@@ -166,7 +167,7 @@ export class ScheduleShard {
   end(): void {
     this.#ending.abort(new ApiError(Errors.NOT_COORDINATOR));
     this.#unlisten?.();
-    this.#wake?.timer.cancel();
+    this.#alarm?.cancel();
     this.#window = null;
     this.#scanned = null;
     this.#charge();
@@ -290,22 +291,22 @@ export class ScheduleShard {
   }
 
   #wakeIn(ms: number): void {
-    const { clock, timers, slices, background } = this.#deps;
+    const { clock, slices, background } = this.#deps;
     const nowMs = clock.monotonicMs();
     const atMs = Math.max(nowMs + Math.min(Math.max(0, ms), IDLE_MS), this.#lastRoundMs + ROUND_MS);
-    if (this.isEnded || (this.#wake !== null && this.#wake.atMs <= atMs)) return;
-    this.#wake?.timer.cancel();
-    const timer = timers.after(Math.ceil(atMs - nowMs), () =>
+    if (this.isEnded) return;
+    this.#alarm ??= new Alarm(this.#deps, () =>
       background(
         'deliver scheduled records',
         slices.run(() => this.#tick()),
       ),
     );
-    this.#wake = { atMs, timer };
+    this.#alarm.ringBy(atMs);
   }
 
   #tick(): void {
-    this.#wake = null;
+    // This round does what was asked for while it waited for its turn.
+    this.#alarm?.cancel();
     const window = this.#window;
     if (window === null) return;
     const { targets } = this.#deps;

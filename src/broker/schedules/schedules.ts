@@ -3,7 +3,7 @@ import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { rethrow } from '../../coordinator/shard-errors.ts';
 import { ShardTopic } from '../../coordinator/shard-topic.ts';
 import { SerialQueue } from '../../env/concurrency.ts';
-import type { Timer } from '../../env/ports.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
 import {
   activeStandby,
@@ -113,7 +113,7 @@ export class Schedules implements TopicListener {
   readonly #topic: ShardTopic;
   readonly #peers: Peers<SchedulerService>;
   readonly #shards = new Map<number, ScheduleShard>();
-  #clockTimer: Timer | undefined;
+  readonly #clockWatch: PeriodicTask;
   #isStopped = false;
 
   constructor(deps: SchedulesDeps) {
@@ -150,12 +150,8 @@ export class Schedules implements TopicListener {
     };
     // A jump is doubted for a while after it is noticed, so a broker must notice it before it leads
     // a shard.
-    const watchClock = (): void => {
-      now();
-      this.#clockTimer = timers.after(CLOCK_CHECK_MS, watchClock);
-      this.#clockTimer.unref();
-    };
-    watchClock();
+    const watch = { name: 'watch the clock', intervalMs: CLOCK_CHECK_MS, run: now };
+    this.#clockWatch = new PeriodicTask(deps, watch).start();
     this.#shardDeps = {
       ...deps,
       targets,
@@ -191,7 +187,7 @@ export class Schedules implements TopicListener {
 
   stop(): void {
     this.#isStopped = true;
-    this.#clockTimer?.cancel();
+    this.#clockWatch.stop();
     for (const shard of this.#shards.values()) shard.end();
   }
 

@@ -1,6 +1,6 @@
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
-import type { Clock, Timer, Timers } from '../../env/ports.ts';
-import { afterOrSkip } from '../../env/test-time.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
 import type { LogDirectory } from '../../log/log-directory.ts';
 import {
   type DeletedTopicImage,
@@ -40,27 +40,28 @@ export interface TopicPurgesDeps {
  */
 export class TopicPurges {
   readonly #deps: TopicPurgesDeps;
-  #timer: Timer | undefined;
+  readonly #task: PeriodicTask;
   #isStopped = false;
 
   constructor(deps: TopicPurgesDeps) {
     this.#deps = deps;
+    this.#task = new PeriodicTask(deps, {
+      name: 'purge deleted topics',
+      intervalMs: CHECK_MS,
+      run: () => this.#check(),
+      isNeeded: () => hasDeletedTopics(deps.image()),
+      firesOnSkip: true,
+    });
   }
 
   /** Checks regularly while there are deleted topics. */
   follow(): void {
-    const { background, image } = this.#deps;
-    if (this.#timer !== undefined || this.#isStopped || !hasDeletedTopics(image())) return;
-    this.#timer = afterOrSkip(this.#deps, CHECK_MS, () => {
-      const checked = this.#check();
-      background('purge deleted topics', checked);
-      return Promise.allSettled([checked]);
-    });
+    this.#task.start();
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#timer?.cancel();
+    this.#task.stop();
   }
 
   async #check(): Promise<void> {
@@ -98,9 +99,6 @@ export class TopicPurges {
     } catch (error) {
       // There is no controller now. The next check asks again.
       if (!(error instanceof ApiError)) throw error;
-    } finally {
-      this.#timer = undefined;
-      this.follow();
     }
   }
 

@@ -1,4 +1,5 @@
-import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
+import { Alarm } from '../../env/alarm.ts';
+import type { Clock, Random, Timers } from '../../env/ports.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { ApiError } from '../../model/errors.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
@@ -50,12 +51,13 @@ export class MarkerSender {
    */
   readonly #sent = new Map<Unwritten, number>();
   /** Failed markers go again together, after the shortest of their pauses. */
-  #retry: { readonly atMs: number; readonly timer: Timer } | undefined;
+  readonly #retry: Alarm;
   #isCatchingUp = false;
   #topics: MetadataImage['topics'] | undefined;
 
   constructor(deps: MarkerSenderDeps) {
     this.#deps = deps;
+    this.#retry = new Alarm(deps, () => this.#retryNow());
   }
 
   /**
@@ -104,7 +106,7 @@ export class MarkerSender {
 
   /** Call it after the coordinators have ended. */
   stop(): void {
-    this.#retry?.timer.cancel();
+    this.#retry.cancel();
     for (const marker of this.#failed.splice(0)) marker.settle();
   }
 
@@ -117,19 +119,13 @@ export class MarkerSender {
       marker.settle();
       return;
     }
-    const { clock, timers } = this.#deps;
     this.#failed.push(marker);
     marker.retrier ??= new Retrier(this.#deps);
-    const pauseMs = marker.retrier.next();
-    const atMs = clock.monotonicMs() + pauseMs;
-    if (this.#retry !== undefined && this.#retry.atMs <= atMs) return;
-    this.#retry?.timer.cancel();
-    this.#retry = { atMs, timer: timers.after(pauseMs, () => this.#retryNow()) };
+    this.#retry.ringBy(this.#deps.clock.monotonicMs() + marker.retrier.next());
   }
 
   #retryNow(): void {
-    this.#retry?.timer.cancel();
-    this.#retry = undefined;
+    this.#retry.cancel();
     for (const marker of this.#failed.splice(0)) this.#queue(marker);
   }
 

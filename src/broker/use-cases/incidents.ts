@@ -1,5 +1,5 @@
 import { isCordoned } from '../../controller/brokers/cordon.ts';
-import { orAbort } from '../../env/abortable.ts';
+import { withTimeout } from '../../env/abortable.ts';
 import { ApiError } from '../../model/errors.ts';
 import type {
   ClusterConfirmation,
@@ -96,19 +96,14 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
 
 async function catchesUp({ metadata, controller, timers }: Context): Promise<boolean> {
   if (metadata.leaderId === null) return false;
-  const late = new AbortController();
-  const timer = timers.after(CONFIRM_MS, () => late.abort());
-  try {
-    // A controller that has lost its majority waits for it, whatever the signal says.
-    const position = await orAbort(controller.currentPosition(late.signal), late.signal);
-    await metadata.reached(position, late.signal);
+  const catchUp = async (late: AbortSignal): Promise<boolean> => {
+    await metadata.reached(await controller.currentPosition(late), late);
     return true;
-  } catch (error) {
-    if (late.signal.aborted || error instanceof ApiError) return false;
+  };
+  return await withTimeout(CONFIRM_MS, timers, catchUp, false).catch((error: unknown) => {
+    if (error instanceof ApiError) return false;
     throw error;
-  } finally {
-    timer.cancel();
-  }
+  });
 }
 
 /** The part of an event that a caller may see. */

@@ -1,5 +1,6 @@
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { PeriodicTask } from '../../env/periodic-task.ts';
 import type { Timers } from '../../env/ports.ts';
 
 /** V8 frees young buffers after 64 MB. With less headroom it collects the whole heap first. */
@@ -88,9 +89,11 @@ export function tuneHeap(timers: Timers, limitBytes = (): number => Infinity): v
     const flags = flagsOf(growthAfter(look(), limitBytes()));
     if (flags !== current) setFlagsFromString(flags);
     current = flags;
-    timers.after(EVERY_MS, adjust).unref();
   };
-  timers.after(EVERY_MS, adjust).unref();
+  new PeriodicTask(
+    { timers },
+    { name: 'tune the heap', intervalMs: EVERY_MS, run: adjust },
+  ).start();
 }
 
 export function watchHeap(): () => HeapLook {

@@ -1,3 +1,4 @@
+import { withTimeout } from '../../env/abortable.ts';
 import { type Caller, nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
@@ -31,16 +32,12 @@ export function forwardingController(
   const catchUp = async (): Promise<void> => {
     const { replica } = node.controller;
     if (replica.runtime !== null) return;
-    const late = new AbortController();
-    const timer = deps.timers.after(READ_BACK_MS, () => late.abort());
-    try {
-      await replica.reached(await api.currentPosition(late.signal), late.signal);
-    } catch (error) {
+    const reach = async (late: AbortSignal) =>
+      replica.reached(await api.currentPosition(late), late);
+    await withTimeout(READ_BACK_MS, deps.timers, reach, undefined).catch((error: unknown) => {
       // The change is made all the same, and the caller has to learn that.
-      if (!late.signal.aborted && !(error instanceof ApiError)) throw error;
-    } finally {
-      timer.cancel();
-    }
+      if (!(error instanceof ApiError)) throw error;
+    });
   };
   const api: ControllerApi = mapOperations(
     (name, operation) =>

@@ -1,7 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { delay } from '../../env/abortable.ts';
-import { type Clock, FileError, type Random, type Timer, type Timers } from '../../env/ports.ts';
-import { afterOrSkip } from '../../env/test-time.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
+import { type Clock, FileError, type Random, type Timers } from '../../env/ports.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { Counter, Metrics } from '../../telemetry/metrics.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
@@ -62,8 +62,7 @@ export class LogCleaner<Log extends Cleanable> {
   readonly #failedUntil = new WeakMap<Log, number>();
   #maxDirtyRatio = 0;
   #lastLook: { readonly wallMs: number; readonly monotonicMs: number };
-  #running: Promise<void> = Promise.resolve();
-  #backoff: Timer | undefined;
+  readonly #task: PeriodicTask;
   readonly #stopping = new AbortController();
   /** The passes under way. A log has one at a time. */
   readonly #underWay = new Map<Log, Promise<void>>();
@@ -80,6 +79,13 @@ export class LogCleaner<Log extends Cleanable> {
     this.#reporter = reporter;
     this.#logs = logs;
     this.#lastLook = this.#now();
+    this.#task = new PeriodicTask(ports, {
+      name: 'compact logs',
+      intervalMs: this.backoffMs,
+      run: () => this.#run(),
+      firesOnSkip: true,
+      signal: this.#stopping.signal,
+    });
     const { metrics } = ports;
     const counter = (name: string, help: string): Counter => metrics.counter(name, help).labels();
     this.#passes = counter('varve_log_cleaner_passes_total', 'How often a log was compacted.');
@@ -98,18 +104,13 @@ export class LogCleaner<Log extends Cleanable> {
   }
 
   start(): void {
-    if (this.#isStopped) return;
-    this.#backoff = afterOrSkip(this.#ports, this.backoffMs, () => {
-      this.#running = this.#run();
-      return this.#running;
-    });
+    this.#task.start();
   }
 
   /** Resolves when no log is being compacted any more. */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    this.#backoff?.cancel();
-    await this.#running;
+    await this.#task.whenIdle();
     await Promise.allSettled(this.#underWay.values());
   }
 
@@ -162,7 +163,6 @@ export class LogCleaner<Log extends Cleanable> {
   async #run(): Promise<void> {
     let isBusy = true;
     while (isBusy && !this.#isStopped) isBusy = await this.#cleanDirtiest();
-    this.start();
   }
 
   /** Returns whether a log was compacted, and there may be more to do at once. */

@@ -1,5 +1,5 @@
-import type { Clock, Timer, Timers } from '../../env/ports.ts';
-import { afterOrSkip } from '../../env/test-time.ts';
+import { Alarm } from '../../env/alarm.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
 import type { LogReporter } from '../log-reporter.ts';
 import { hasClockJumped } from './retention.ts';
 
@@ -25,8 +25,9 @@ export class RetentionChecks {
   readonly #intervalMs: number;
   readonly #deps: RetentionChecksDeps;
   #last = { wallMs: 0, monotonicMs: 0 };
-  /** `null` before the start, during a check, and after the stop. */
-  #next: { readonly timer: Timer; readonly atMs: number } | null = null;
+  readonly #alarm: Alarm;
+  /** False before the start, during a check, and after the stop. */
+  #isWaiting = false;
   /**
    * A check that begins before this time may be too early for the newest leadership, so another
    * follows soon.
@@ -39,6 +40,7 @@ export class RetentionChecks {
   constructor(intervalMs: number, deps: RetentionChecksDeps) {
     this.#intervalMs = intervalMs;
     this.#deps = deps;
+    this.#alarm = new Alarm(deps, () => this.#check(), { firesOnSkip: true });
   }
 
   start(): void {
@@ -49,7 +51,8 @@ export class RetentionChecks {
 
   stop(): void {
     this.#isStopped = true;
-    this.#cancel();
+    this.#isWaiting = false;
+    this.#alarm.cancel();
   }
 
   /**
@@ -58,25 +61,17 @@ export class RetentionChecks {
    */
   hasten(): void {
     this.#wantedAtMs = this.#deps.clock.monotonicMs() + HASTENED_MS;
-    if (this.#hasJumped || this.#next === null || this.#next.atMs <= this.#wantedAtMs) return;
-    this.#cancel();
-    this.#checkAfter(HASTENED_MS);
-  }
-
-  #cancel(): void {
-    this.#next?.timer.cancel();
-    this.#next = null;
+    if (this.#isWaiting && !this.#hasJumped) this.#alarm.ringBy(this.#wantedAtMs);
   }
 
   #checkAfter(delayMs: number): void {
-    const { clock } = this.#deps;
-    const timer = afterOrSkip(this.#deps, delayMs, () => this.#check());
-    this.#next = { timer, atMs: clock.monotonicMs() + delayMs };
+    this.#isWaiting = true;
+    this.#alarm.ringBy(this.#deps.clock.monotonicMs() + delayMs);
   }
 
   async #check(): Promise<void> {
     const { clock, reporter, check } = this.#deps;
-    this.#next = null;
+    this.#isWaiting = false;
     const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     const { wallMs, monotonicMs } = this.#last;
     const elapsed = { wallMs: now.wallMs - wallMs, monotonicMs: now.monotonicMs - monotonicMs };

@@ -1,4 +1,4 @@
-import type { Timer } from '../../env/ports.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
 import { Errors } from '../../model/errors.ts';
 import { rpcStatusOfError } from '../error-message.ts';
 import { closingWith } from '../stream-owner.ts';
@@ -38,7 +38,7 @@ export class GrpcChannel implements Channel {
   #connections: GrpcConnection[];
   /** The connections that have had a call since the last sweep. */
   readonly #used = new Set<GrpcConnection>();
-  #sweep: Timer | undefined;
+  readonly #sweep: PeriodicTask;
   /** How many calls a connection gets, by the limit that the peer has told last. */
   #maxOpen = USUAL_MAX_OPEN * USED_SHARE;
   #streamCount = 0;
@@ -49,6 +49,12 @@ export class GrpcChannel implements Channel {
     this.#options = options;
     this.#env = env;
     this.#connections = [new GrpcConnection(address, options, env)];
+    this.#sweep = new PeriodicTask(env, {
+      name: 'close unused connections',
+      intervalMs: UNUSED_MS,
+      run: () => this.#closeUnused(),
+      isNeeded: () => this.#connections.length > 1,
+    });
   }
 
   async unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
@@ -80,7 +86,7 @@ export class GrpcChannel implements Channel {
 
   async close(): Promise<void> {
     this.#closed = true;
-    this.#sweep?.cancel();
+    this.#sweep.stop();
     await Promise.all(this.#connections.map((connection) => connection.close()));
   }
 
@@ -103,22 +109,17 @@ export class GrpcChannel implements Channel {
     if (this.#connections.length >= MAX_CONNECTIONS) return undefined;
     const connection = new GrpcConnection(this.#address, this.#options, this.#env);
     this.#connections.push(connection);
-    if (this.#sweep === undefined) this.#sweepLater();
+    this.#sweep.start();
     return connection;
   }
 
-  #sweepLater(): void {
-    this.#sweep = this.#env.timers.after(UNUSED_MS, () => {
-      const unused = this.#connections.filter(
-        (each, at) => at > 0 && each.openCount === 0 && !this.#used.has(each),
-      );
-      this.#connections = this.#connections.filter((each) => !unused.includes(each));
-      this.#used.clear();
-      for (const connection of unused) void connection.close();
-      this.#sweep = undefined;
-      if (this.#connections.length > 1) this.#sweepLater();
-    });
-    this.#sweep.unref();
+  #closeUnused(): void {
+    const unused = this.#connections.filter(
+      (each, at) => at > 0 && each.openCount === 0 && !this.#used.has(each),
+    );
+    this.#connections = this.#connections.filter((each) => !unused.includes(each));
+    this.#used.clear();
+    for (const connection of unused) void connection.close();
   }
 
   /** Readers and workers try again for ever, so only a warning tells their application. */

@@ -1,4 +1,5 @@
-import type { Timer, Timers } from '../../env/ports.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
+import type { Timers } from '../../env/ports.ts';
 import { FIXED_BYTES } from '../../model/fixed-costs.ts';
 import type { StateBudget } from '../../model/state-budget.ts';
 
@@ -12,12 +13,10 @@ export function chargeConnections(
   signal: AbortSignal,
 ): void {
   const holder = { kind: 'connections', name: '' };
-  let timer: Timer;
-  const charge = (): void => {
-    heap.charge(holder, count() * FIXED_BYTES.connection);
-    timer = timers.after(EVERY_MS, charge);
-    timer.unref();
-  };
-  charge();
-  signal.addEventListener('abort', () => timer.cancel(), { once: true });
+  const run = (): void => heap.charge(holder, count() * FIXED_BYTES.connection);
+  run();
+  new PeriodicTask(
+    { timers },
+    { name: 'count connections', intervalMs: EVERY_MS, run, signal },
+  ).start();
 }

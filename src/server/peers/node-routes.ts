@@ -1,5 +1,6 @@
 import type { Client, ClientOptions } from '../../client/api/client.ts';
-import type { Env, Timer } from '../../env/ports.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
+import type { Env } from '../../env/ports.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
 import type { Caller } from '../../model/caller.ts';
@@ -66,11 +67,17 @@ export class NodeRoutes {
   readonly #watched = new Map<Route, boolean>();
   /** By method, so that no heartbeat of a member waits behind records. */
   readonly #multiplexers = new WeakMap<Channel, Map<string, Multiplexer>>();
-  #timer: Timer | undefined;
+  readonly #looks: PeriodicTask;
   #self: Channel | undefined;
 
   constructor(deps: NodeRoutesDeps) {
     this.#deps = deps;
+    this.#looks = new PeriodicTask(deps.env, {
+      name: 'end calls to nodes that are gone',
+      intervalMs: WATCH_MS,
+      run: () => this.#look(),
+      isNeeded: () => this.#watched.size > 0,
+    });
   }
 
   /**
@@ -137,21 +144,16 @@ export class NodeRoutes {
 
   #watch(route: Route): void {
     this.#watched.set(route, false);
-    this.#lookLater();
+    this.#looks.start();
   }
 
   /** A node that hangs closes no connection. One that stops ends its calls before the second look. */
-  #lookLater(): void {
-    this.#timer ??= this.#deps.env.timers.after(WATCH_MS, () => {
-      this.#timer = undefined;
-      for (const [route, wasGone] of this.#watched) {
-        const isGone = !this.isInService(route.nodeId);
-        this.#watched.set(route, isGone);
-        if (isGone && wasGone) route.end(outOfService(route.nodeId));
-      }
-      if (this.#watched.size > 0) this.#lookLater();
-    });
-    this.#timer.unref();
+  #look(): void {
+    for (const [route, wasGone] of this.#watched) {
+      const isGone = !this.isInService(route.nodeId);
+      this.#watched.set(route, isGone);
+      if (isGone && wasGone) route.end(outOfService(route.nodeId));
+    }
   }
 
   #channelOf(nodeId: number): Channel {

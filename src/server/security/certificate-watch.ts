@@ -1,4 +1,5 @@
-import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
 import { unskippedMs } from '../../env/test-time.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Gauge, Metrics } from '../../telemetry/metrics.ts';
@@ -29,8 +30,7 @@ interface Watched {
 export class CertificateWatch {
   readonly #deps: CertificateWatchDeps;
   readonly #watched: readonly Watched[];
-  #timer: Timer | undefined;
-  #isClosed = false;
+  readonly #task: PeriodicTask;
 
   constructor(all: readonly Certificates[], deps: CertificateWatchDeps) {
     this.#deps = deps;
@@ -46,7 +46,12 @@ export class CertificateWatch {
       expiry: expiry.labels(certificates.settings.prefix),
     }));
     for (const each of this.#watched) this.#tellOfExpiry(each);
-    this.#lookLater();
+    this.#task = new PeriodicTask(deps, {
+      name: 'read certificates',
+      intervalMs: LOOK_MS,
+      run: () => this.renew(),
+      isNeeded: () => all.length > 0,
+    }).start();
   }
 
   async renew(): Promise<void> {
@@ -54,15 +59,7 @@ export class CertificateWatch {
   }
 
   close(): void {
-    this.#isClosed = true;
-    this.#timer?.cancel();
-  }
-
-  #lookLater(): void {
-    if (this.#isClosed || this.#watched.length === 0) return;
-    this.#timer = this.#deps.timers.after(LOOK_MS, () => {
-      void this.renew().then(() => this.#lookLater());
-    });
+    this.#task.stop();
   }
 
   async #renew(watched: Watched): Promise<void> {

@@ -1,4 +1,5 @@
-import type { Clock, FileSystem, Timer, Timers } from '../../env/ports.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
+import type { Clock, FileSystem, Timers } from '../../env/ports.ts';
 import { replaceFile } from '../../env/replace-file.ts';
 import { IdentityError } from '../../log/disk/identity.ts';
 import type { BrokerImage } from '../../metadata/image.ts';
@@ -39,8 +40,7 @@ export class CopyGuard {
   readonly #askedAtMs = new Map<number, number>();
   readonly #confirmed = new Set<number>();
   #movedAt = -1;
-  #timer: Timer | undefined;
-  #isClosed = false;
+  readonly #closed = new AbortController();
 
   constructor(directory: string, where: Whereabouts, deps: CopyGuardDeps) {
     this.#directory = directory;
@@ -73,12 +73,15 @@ export class CopyGuard {
    * Asks again until `close`, as the original may have been down. A copy finds no leader meanwhile.
    */
   watch(onCopy: (error: IdentityError) => void): void {
-    if (this.#isClosed) return;
-    this.#timer = this.#deps.timers.after(ASK_AGAIN_MS, async () => {
+    const { signal } = this.#closed;
+    const run = async (): Promise<void> => {
       const error = await this.#ask();
-      if (error === undefined) this.watch(onCopy);
-      else if (!this.#isClosed) onCopy(error);
-    });
+      if (error === undefined || signal.aborted) return;
+      this.close();
+      onCopy(error);
+    };
+    const name = 'look for the original node';
+    new PeriodicTask(this.#deps, { name, intervalMs: ASK_AGAIN_MS, run, signal }).start();
   }
 
   /**
@@ -93,8 +96,7 @@ export class CopyGuard {
   }
 
   close(): void {
-    this.#isClosed = true;
-    this.#timer?.cancel();
+    this.#closed.abort();
   }
 
   async #confirm({ nodeId, brokerEpoch, peerAddress }: BrokerImage): Promise<void> {

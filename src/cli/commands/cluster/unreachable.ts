@@ -1,3 +1,4 @@
+import { withTimeout } from '../../../env/abortable.ts';
 import { printable } from '../../../model/printable.ts';
 import { formatAddress, parseAddress } from '../../../rpc/address.ts';
 import type { CommandContext } from '../../command-context.ts';
@@ -26,22 +27,17 @@ async function whyNotReady(broker: string, context: CommandContext): Promise<str
   const { host, port } = parseAddress(broker);
   // Beside another gRPC port, the default HTTP port may belong to another node.
   if (port !== DEFAULT_PORTS.grpc) return [];
-  const late = new AbortController();
-  const timer = context.env.timers.after(TIMEOUT_MS, () => late.abort());
-  try {
+  const ask = async (late: AbortSignal): Promise<string | []> => {
     const { body } = await context.http({
       method: 'GET',
       url: new URL(`http://${formatAddress({ host, port: DEFAULT_PORTS.http })}/readyz`),
       headers: {},
-      signal: AbortSignal.any([late.signal, context.signal]),
+      signal: AbortSignal.any([late, context.signal]),
       maxBytes: MAX_BYTES,
     });
     const { ready, reasons } = JSON.parse(new TextDecoder().decode(body));
     return ready ? [] : `the node at ${broker} does not serve: ${reasons.join('; ')}`;
-  } catch {
-    // The node is down, or has its HTTP listener elsewhere.
-    return [];
-  } finally {
-    timer.cancel();
-  }
+  };
+  // The node may be down, or have its HTTP listener elsewhere.
+  return await withTimeout<string | []>(TIMEOUT_MS, context.env.timers, ask, []).catch(() => []);
 }

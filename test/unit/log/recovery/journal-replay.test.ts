@@ -1,10 +1,10 @@
-import { BatchView } from '../../../../src/records/batch-view.ts';
 import { describe, expect, it, vi } from 'vitest';
 import { decodeChecked, encodeChecked } from '../../../../src/log/format/checked-file.ts';
 import { NO_JOURNAL } from '../../../../src/log/format/journal-format.ts';
 import { inspectJournal } from '../../../../src/log/recovery/inspect-journal.ts';
 import { raisedCheckpoint, readJournal } from '../../../../src/log/recovery/journal-replay.ts';
 import { offset, topicId } from '../../../../src/model/ids.ts';
+import { BatchView } from '../../../../src/records/batch-view.ts';
 import { epoch0, JOURNAL, LogWorld, makeBatch, ROOT, topicPartition } from '../log-world.ts';
 
 const PART = 'commit-journal.00000000000000000001';
@@ -398,7 +398,11 @@ it.for([
     new BatchView(batch, 0).assignOffset(at, 2);
     return { segmentBase: 0, position: 0, bytes: batch.length, chunks: [batch] };
   });
-  const checkpoint = { endOffset: 10, highWatermark: known, epochs: [{ epoch: 0, startOffset: 0 }] };
+  const checkpoint = {
+    endOffset: 10,
+    highWatermark: known,
+    epochs: [{ epoch: 0, startOffset: 0 }],
+  };
   expect(raisedCheckpoint(checkpoint, {}, writes)).toMatchObject({
     endOffset: 31,
     highWatermark: safe,

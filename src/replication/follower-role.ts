@@ -3,7 +3,7 @@ import type { ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, type Offset, offset } from '../model/ids.ts';
 import type { Refused } from '../model/refusal.ts';
 import { type MarkedEnd, predates } from './divergence.ts';
-import { type PartitionWaiters, releaseReadable } from './offset-waiters.ts';
+import { type PartitionWaiters, releaseReadable } from './partition-waiters.ts';
 
 /** What the follower role needs of its partition. */
 export interface FollowerHost {

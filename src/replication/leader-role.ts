@@ -11,7 +11,7 @@ import {
 } from '../model/ids.ts';
 import { skipsRecords } from './divergence.ts';
 import { type FollowerReport, InSyncReplicas, type ReplicaSets } from './in-sync-replicas.ts';
-import { type PartitionWaiters, releaseReadable } from './offset-waiters.ts';
+import { type PartitionWaiters, releaseReadable } from './partition-waiters.ts';
 import type { ReplicaPosition } from './replicate-messages.ts';
 
 /**

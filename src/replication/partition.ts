@@ -23,7 +23,8 @@ import {
   type RequiredAcks,
   type Subscription,
 } from './leader-role.ts';
-import { type OffsetWaiter, OffsetWaiters, type PartitionWaiters } from './offset-waiters.ts';
+import { type OffsetWaiter, OffsetWaiters } from './offset-waiters.ts';
+import type { PartitionWaiters } from './partition-waiters.ts';
 
 export type { Leadership, RequiredAcks, Subscription } from './leader-role.ts';
 

@@ -1,4 +1,11 @@
 import type { FolderNode } from '../../../src/env/file-tree.ts';
+import {
+  BATCH_HEADER_BYTES,
+  BATCH_MAGIC,
+  BatchField,
+  BatchView,
+} from '../../../src/records/batch-view.ts';
+import { recordsOf } from '../../../src/records/record-cursor.ts';
 import type { Violation } from '../checkers/all.ts';
 import { namedObjects, textsIn } from '../tiers/bucket-contents.ts';
 import type { Company } from './company.ts';
@@ -29,7 +36,7 @@ export function scanDisks({ world, model }: Company): Violation[] {
   for (const [holder, files] of holders)
     for (const [path, text] of files) {
       const [place] = PLACES.find(([, pattern]) => pattern.test(path))!;
-      for (const entry of new Set(model.entriesIn(text))) {
+      for (const entry of new Set(model.entriesIn(decompressed(text)))) {
         const reason = whyForbidden(entry, place);
         if (reason === undefined) continue;
         const problem = `${holder} has ${describeEntry(entry)} in ${path}`;
@@ -52,7 +59,7 @@ function uploaded({
 }
 
 export const uploadedEntries = (company: Company): Entry[] =>
-  uploaded(company).flatMap(([, text]) => company.model.entriesIn(text));
+  uploaded(company).flatMap(([, text]) => company.model.entriesIn(decompressed(text)));
 
 /**
  * The orders that share a segment or a chunk with one that is not old yet. Retention deletes whole
@@ -63,7 +70,7 @@ export const besideYoungOrders = (company: Company): Entry[] =>
     .flatMap(({ machine }) => [...filesOf(machine.disk.tree.root, '')])
     .filter(([path]) => path.includes(`/${ORDERS}-`) && path.endsWith('.log'))
     .concat(uploaded(company))
-    .map(([, text]) => company.model.entriesIn(text))
+    .map(([, text]) => company.model.entriesIn(decompressed(text)))
     .filter((entries) => entries.some((entry) => !company.model.isOld(entry)))
     .flat();
 
@@ -77,6 +84,25 @@ function whyForbidden({ state, topic, trouble }: Entry, place: Place): string | 
   // Compaction rests while a topic is deleted.
   if (topic.state === 'deleted') return undefined;
   return state === 'erased' || (state === 'replaced' && topic.name === PRICES) ? state : undefined;
+}
+
+/** The text of a file, and the records of all compressed batches that lie anywhere in it. */
+function decompressed(text: string): string {
+  const bytes = Buffer.from(text, 'latin1');
+  let all = text;
+  for (let at = bytes.indexOf(BATCH_MAGIC); at >= 0; at = bytes.indexOf(BATCH_MAGIC, at + 1)) {
+    const start = at - BatchField.magic;
+    if (start < 0 || start + BATCH_HEADER_BYTES > bytes.length) continue;
+    const size = bytes.readInt32BE(start + 8);
+    const hasCodec = bytes.readUInt16BE(start + BatchField.attributes) % 8 > 0;
+    if (!hasCodec || size < BATCH_HEADER_BYTES - 12 || size > bytes.length) continue;
+    try {
+      all += Buffer.from(recordsOf(new BatchView(bytes, start), 1024 ** 2)).toString('latin1');
+    } catch {
+      // Other bytes only looked like a batch.
+    }
+  }
+  return all;
 }
 
 function* filesOf(folder: FolderNode, path: string): Iterable<[path: string, text: string]> {

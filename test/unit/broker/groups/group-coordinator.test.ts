@@ -25,7 +25,7 @@ test('the topic of the groups is made once, for the first group', async () => {
 
 test('a broker that has not heard of the new topic yet tells clients to retry', async () => {
   const world = await BrokerWorld.open();
-  const timers = { after: () => ({ cancel() {} }) };
+  const timers = { after: () => ({ cancel() {}, unref() {} }) };
   const { image } = world.broker;
   const controller = { createTopics: async () => [{}] };
   const groups = new GroupCoordinator({}, { clock: {}, timers, controller, image: () => image });

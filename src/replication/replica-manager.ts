@@ -634,7 +634,8 @@ export class ReplicaManager implements LookupState {
     const state = topic.partitions[index]!;
     const known = this.partition(topic.name, index);
     const isReplica = state.replicas.includes(this.nodeId);
-    if (!isReplica && known?.isLed && this.#leavesLater(known, state)) return;
+    const minInSync = minInSyncOf(this.#image, topic, state);
+    if (!isReplica && known !== undefined && this.#leavesLater(known, state, minInSync)) return;
     if (!isReplica || known?.follower.isLeaving)
       this.#removeReplica(topic, index, 'it has moved to other brokers');
     if (!isReplica) return;
@@ -648,7 +649,7 @@ export class ReplicaManager implements LookupState {
       return;
     }
     partition.namedFrom = topic.namedFrom?.[index] ?? 0;
-    this.#takeRole(partition, state, minInSyncOf(this.#image, topic, state));
+    this.#takeRole(partition, state, minInSync);
   }
 
   /**
@@ -691,7 +692,7 @@ export class ReplicaManager implements LookupState {
         });
       return;
     }
-    this.#stepDown(partition, state);
+    this.#stepDown(partition, state, minInSync);
     const { isDamaged, corruption } = partition.log;
     const isInSync = isr.includes(this.nodeId);
     // The ISR may be unable to spare a damaged replica that can still append.
@@ -706,13 +707,14 @@ export class ReplicaManager implements LookupState {
   }
 
   /**
-   * Another broker leads, or none. Producers wait only if this broker is well: in a failover it may
-   * learn nothing as a follower, and they must look for the new leader at once.
+   * Another broker leads, or none. Producers wait only if the new leader can commit, and this
+   * broker is well. In a failover it may learn nothing, and they must look elsewhere at once.
    */
-  #stepDown(partition: Partition, { leader }: PartitionImage): void {
+  #stepDown(partition: Partition, { leader, isr }: PartitionImage, minInSync: number): void {
     const { brokers, degradedBrokers } = this.#image;
     const isOut = brokers.get(this.nodeId)?.state === 'fenced' || degradedBrokers.has(this.nodeId);
-    const isPlanned = leader !== null && !isOut && !partition.log.isDamaged;
+    const canCommit = leader !== null && isr.length >= minInSync;
+    const isPlanned = canCommit && !isOut && !partition.log.isDamaged;
     if (partition.isLed && isPlanned) partition.handOver(this.#deps.clock.monotonicMs());
     else if (
       partition.refusal !== Errors.NOT_LEADER_OR_FOLLOWER ||
@@ -722,8 +724,9 @@ export class ReplicaManager implements LookupState {
   }
 
   /** A replica that has moved away follows the new leader until its producers are answered. */
-  #leavesLater(partition: Partition, state: PartitionImage): boolean {
-    this.#stepDown(partition, state);
+  #leavesLater(partition: Partition, state: PartitionImage, minInSync: number): boolean {
+    if (!partition.isLed) return partition.follower.isLeaving && partition.isHandingOver;
+    this.#stepDown(partition, state, minInSync);
     if (!partition.isHandingOver) return false;
     partition.follower.isLeaving = true;
     this.#network?.follow(partition, state.leader!, state.leaderEpoch);

@@ -14,6 +14,17 @@ function refuseUnreadable(error: unknown): never {
   throw new ApiError(Errors.KAFKA_STORAGE_ERROR, `the leader's disk fails: ${error.message}`);
 }
 
+const isInOrder = ({
+  logStartOffset,
+  evictedTo,
+  uncheckedBefore,
+  epochs,
+}: ReplicaSnapshot): boolean =>
+  uncheckedBefore >= 0 &&
+  [logStartOffset, ...epochs.map(({ startOffset }) => startOffset)].every(
+    (at) => at >= 0 && at <= evictedTo,
+  );
+
 /** The leader's side. `find` gives the partition, or why this broker does not lead it. */
 export function replicaSnapshotService(
   clock: Clock,
@@ -81,8 +92,8 @@ export class ReplicaSnapshotCopy {
       )
     )
       throw new ApiError(Errors.INVALID_REQUEST, 'the seed names a file that no seed has');
-    if (replicaSnapshot.logStartOffset > replicaSnapshot.evictedTo)
-      throw new ApiError(Errors.INVALID_REQUEST, 'the seed starts after its evicted records');
+    if (!isInOrder(replicaSnapshot))
+      throw new ApiError(Errors.INVALID_REQUEST, 'the seed has offsets that no log has');
     await log.truncateFullyAndStartAt(replicaSnapshot.logStartOffset);
     for (const file of replicaSnapshot.files) await this.#copy(leader, file);
     if (this.#isOver()) return;

@@ -295,6 +295,8 @@ export class LogTrimmer {
   async #removeBeforeStart(): Promise<void> {
     const { checkpoints, readers, reporter } = this.#shared;
     const state = this.#state;
+    // A truncation may have begun since the start was chosen, and needs the segments.
+    if (state.isTruncating) return;
     const removed = this.#takeBeforeStart();
     if (removed.length === 0) return;
     const first = state.segments[0]!.baseOffset;

@@ -69,6 +69,25 @@ test.for([
   expect(told).toEqual([Errors.NOT_LEADER_OR_FOLLOWER]);
 });
 
+test('a leader that is moved away keeps its producers through other changes, and then goes', async () => {
+  const world = await ManagerWorld.open();
+  world.metadata.topic('t', [1, 2, 3]);
+  world.start();
+  const partition = world.manager.partition('t', 0);
+  partition.append(makeBatch(), 'client');
+  partition.whenSafe('all', { offset: 1, deadlineMs: 1e9, outlastsLeader: true, settle() {} });
+  const { topicId } = partition;
+  const moved = { leader: 2, leaderEpoch: 1, partitionEpoch: 1, isr: [2, 3], eligible: [] };
+  const assignment = { replicas: [2, 3], adding: [], removing: [] };
+  world.metadata.write([{ type: 'partition-change', topicId, index: 0, ...moved, assignment }]);
+  world.follow();
+  world.metadata.write([{ type: 'topic-config', topicId, key: 'retention.ms', value: '1000' }]);
+  world.follow();
+  expect(partition.isHandingOver).toBe(true);
+  await world.logs.settle(1_600);
+  expect(world.manager.partition('t', 0)).toBeUndefined();
+});
+
 test('an append is refused while fewer replicas are in sync than the topic needs', async () => {
   const world = await ManagerWorld.open();
   world.start();

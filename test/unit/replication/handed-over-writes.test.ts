@@ -38,6 +38,12 @@ test('a batch that the new leader commits is acknowledged', async () => {
   expect(partition.isIdle).toBe(true);
 });
 
+test('a batch that outlasts a truncation still waits for its commit', async () => {
+  const { world, partition, answers } = await handedOver({ isCopied: true });
+  await world.replica(1).logs.run(partition.follower.truncate(() => partition.log.truncateTo(4)));
+  expect(answers).toEqual([]);
+});
+
 test('a batch is refused as soon as it is cut off', async () => {
   const { answers, follow } = await handedOver({ isCopied: false });
   await follow();

@@ -72,7 +72,7 @@ test('many queues with busy workers keep no more records than the budget has roo
     await run(admin.createQueue(`q${n}`, { topics: ['t'] }));
     void client.queue(`q${n}`).run(() => sleep(1_000).then(() => done++));
   }
-  await pass(2_500);
+  await pass(500);
   expect(budget().offHeap.heldBytes('job-records')).toBeLessThan(2 * 1024 ** 2);
   await pass(25_000);
   expect(done).toBe(400);
@@ -121,6 +121,8 @@ test('jobs make way for the coordinator that they need', async () => {
   cluster.servers.node(1).server.broker.services.stateBudget.heap.charge(STORED, 4.3 * 1024 ** 2);
   await cluster.move('__queue_state', 0, 1);
   await pass(20_000);
+  const { problems } = await run(admin.checkHealth());
+  expect(problems.map(({ kind }) => kind)).not.toContain('partition-stopped');
   isDown = false;
   await run(admin.retryJobs('q', { all: true }));
   await pass(5_000);

@@ -10,6 +10,8 @@ export const FIXED_BYTES = {
   storedPartition: 450,
   /** Of a client, while it is idle. */
   connection: 7_000,
+  /** One partition that a streaming fetch reads. */
+  position: 500,
 } as const;
 
 const MIB = 1024 ** 2;

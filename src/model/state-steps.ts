@@ -15,6 +15,8 @@ type StepName =
   | 'refuseProducerIds'
   | 'refuseEntries'
   | 'refuseProducers'
+  | 'refuseClients'
+  | 'refuseTransactions'
   | 'stopLargeGroups'
   | 'parkProducers'
   | 'stopSmallGroups'
@@ -27,6 +29,10 @@ export const STATE_STEPS: Readonly<Record<StepName, StateStep>> = {
   /** New groups, transactional ids, scheduled records and share sessions. */
   refuseEntries: { full: 1, own: 0.02, minBytes: MIB / 4 },
   refuseProducers: { full: 1, own: 0.125, minBytes: MIB },
+  /** New streams, and positions of readers. Both are how backlogs shrink, so they need a large share. */
+  refuseClients: { full: 1, own: 0.25, minBytes: 32 * MIB },
+  /** For the memory of aborted transactions, which only retention frees. */
+  refuseTransactions: { full: 1.1, own: 0.25, minBytes: 4 * MIB },
   /** They get no offsets for more partitions. A consumer that cannot commit may later skip records. */
   stopLargeGroups: { full: 1.1, own: 0.04, minBytes: MIB / 4 },
   /** Only a follower or a start gets this far, as neither can refuse. */

@@ -109,6 +109,8 @@ export interface ListenOptions extends ConnectOptions {
    * to be sent.
    */
   readonly memory: MemoryAccount;
+  /** Charged for each open stream in place of `memory`, so that idle ones block no request. */
+  readonly streams?: StreamAccount;
   /** Called for connections and calls that the server has ended, with the limit or reason. */
   readonly onRefused: OnRefused;
   /** Whether to serve gRPC reflection, which describes the public API. Off by default. */
@@ -121,11 +123,19 @@ export interface ListenOptions extends ConnectOptions {
 
 export type CallLimits = Pick<
   ListenOptions,
-  'maxMessageBytes' | 'memory' | 'stalledReaderMs' | 'onRefused'
+  'maxMessageBytes' | 'memory' | 'streams' | 'stalledReaderMs' | 'onRefused'
 >;
 
 /** `detail` is the part that differs each time. */
 export type OnRefused = (limit: string, peer: string, detail?: string) => void;
+
+export interface StreamAccount {
+  /** The setting that limits it. */
+  readonly limit: string;
+  /** Takes the memory of one stream, or says why there is none. */
+  open(bytes: number): string | undefined;
+  close(bytes: number): void;
+}
 
 /** The memory that requests and responses of all connections share. */
 export interface MemoryAccount {

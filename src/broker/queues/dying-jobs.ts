@@ -31,6 +31,8 @@ export class DyingJobs {
   readonly #retrier: QueueRetrier;
   readonly #dying: Job[] = [];
   #isCopying = false;
+  /** The most jobs of one copy. */
+  #limit = DEAD_LETTERS_AT_A_TIME;
 
   constructor(partition: Partition, source: Source, owner: PartitionOwner, deps: QueueDeps) {
     this.#partition = partition;
@@ -52,43 +54,53 @@ export class DyingJobs {
 
   async #copy(): Promise<void> {
     this.#isCopying = true;
-    let limit = DEAD_LETTERS_AT_A_TIME;
+    this.#limit = DEAD_LETTERS_AT_A_TIME;
     while (this.#dying.length > 0 && !this.#owner.signal.aborted) {
-      let jobs = this.#dying.splice(0, limit);
-      const { drops } = this.#source.jobs;
-      const dropped = jobs.filter(({ offset }) => drops.has(offset));
-      jobs = jobs.filter(({ offset }) => !drops.has(offset));
-      for (const job of dropped) this.#source.dropped(job);
       try {
-        const { offers, gone, unread } = await this.#source.records.find(jobs);
-        const { erased } = await this.#source.gate.checkOffers(offers);
-        const dead = offers.filter(({ job }) => !erased.has(job.offset));
-        if (this.#owner.signal.aborted) return;
-        // The stored errors of erased jobs must go, also while no dead letter can be written.
-        this.#dying.unshift(...unread);
-        this.#source.deleted(gone, 0);
-        this.#source.erased(
-          jobs.filter(({ offset }) => erased.has(offset)),
-          0,
-        );
-        jobs = dead.map(({ job }) => job);
-        if (dead.length > 0) await this.#appendDeadLetters(dead);
-        if (this.#owner.signal.aborted) return;
-        for (const job of jobs) this.#source.jobs.finish(job);
-        this.#source.changed();
-        this.#retrier.succeeded();
+        await this.#deps.copies.run(() => this.#copySome());
       } catch (error) {
-        // One record that is too large must not hold up the others.
-        if (error instanceof ApiError && error.error === Errors.MESSAGE_TOO_LARGE) {
-          limit = 1;
-          // It may fit without its stack trace.
-          if (jobs.length === 1) this.#source.jobs.setStack(jobs[0]!, '');
-        }
-        this.#dying.push(...jobs);
         await this.#retrier.failed(error);
       }
     }
     this.#isCopying = false;
+  }
+
+  /** If it rejects, the jobs wait again. */
+  async #copySome(): Promise<void> {
+    if (this.#owner.signal.aborted) return;
+    let jobs = this.#dying.splice(0, this.#limit);
+    const { drops } = this.#source.jobs;
+    const dropped = jobs.filter(({ offset }) => drops.has(offset));
+    jobs = jobs.filter(({ offset }) => !drops.has(offset));
+    for (const job of dropped) this.#source.dropped(job);
+    try {
+      const { offers, gone, unread } = await this.#source.records.find(jobs);
+      const { erased } = await this.#source.gate.checkOffers(offers);
+      const dead = offers.filter(({ job }) => !erased.has(job.offset));
+      if (this.#owner.signal.aborted) return;
+      // The stored errors of erased jobs must go, also while no dead letter can be written.
+      this.#dying.unshift(...unread);
+      this.#source.deleted(gone, 0);
+      this.#source.erased(
+        jobs.filter(({ offset }) => erased.has(offset)),
+        0,
+      );
+      jobs = dead.map(({ job }) => job);
+      if (dead.length > 0) await this.#appendDeadLetters(dead);
+      if (this.#owner.signal.aborted) return;
+      for (const job of jobs) this.#source.jobs.finish(job);
+      this.#source.changed();
+      this.#retrier.succeeded();
+    } catch (error) {
+      // One record that is too large must not hold up the others.
+      if (error instanceof ApiError && error.error === Errors.MESSAGE_TOO_LARGE) {
+        this.#limit = 1;
+        // It may fit without its stack trace.
+        if (jobs.length === 1) this.#source.jobs.setStack(jobs[0]!, '');
+      }
+      this.#dying.push(...jobs);
+      throw error;
+    }
   }
 
   #originAt(offset: number): Origin {

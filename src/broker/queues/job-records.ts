@@ -1,3 +1,4 @@
+import type { Semaphore } from '../../env/concurrency.ts';
 import { redriveTopicOf } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
@@ -40,33 +41,27 @@ export interface FoundJobs {
 /** Reads the records of one partition for one queue. Its methods throw `ApiError`. */
 export class JobRecords {
   readonly #partition: Partition;
+  readonly #reads: Semaphore | undefined;
   /** Whether it is the partition through which dead letters return. */
   readonly isRedrive: boolean;
 
-  constructor(queue: string, partition: Partition) {
+  /** @param reads shared by the queues of a node, as the size of a read is known only afterwards */
+  constructor(queue: string, partition: Partition, reads?: Semaphore) {
     this.#partition = partition;
+    this.#reads = reads;
     this.isRedrive = partition.topicPartition.topic === redriveTopicOf(queue);
   }
 
-  async walk(from: number, options: ReadOptions = NEXT_JOBS): Promise<RecordWalk> {
-    // Nobody releases the read, as the records are views of its memory.
-    const read = await this.#partition.read(from as Offset, options);
-    if (read.ok) return new RecordWalk(read.batches, read.bytes, read.nextOffset);
-    const { logStartOffset } = this.#partition.log;
-    if (from < logStartOffset) return new RecordWalk([], 0, logStartOffset);
-    // The operator needs the offset to drop a job whose object is lost.
-    const place = read.error === Errors.KAFKA_STORAGE_ERROR ? `offset ${from}: ` : '';
-    throw new ApiError(read.error, place + read.detail);
+  walk(from: number, options: ReadOptions = NEXT_JOBS): Promise<RecordWalk> {
+    return this.#inTurn(from, () => this.#walk(from, options));
   }
 
   /**
    * For an offset that the queue has passed. Without this check a read that has ended early would
    * pass for a deleted record.
    */
-  async walkCommitted(from: number): Promise<RecordWalk> {
-    const walk = await this.walk(from);
-    if (walk.nextOffset > from) return walk;
-    throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, `offset ${from} is not committed`);
+  walkCommitted(from: number): Promise<RecordWalk> {
+    return this.#inTurn(from, () => this.#walkCommitted(from));
   }
 
   /**
@@ -119,8 +114,35 @@ export class JobRecords {
   }
 
   /** Reads the records of jobs, the lowest offset first. It decides on one job at least. */
-  async find(wanted: readonly Job[]): Promise<FoundJobs> {
+  find(wanted: readonly Job[]): Promise<FoundJobs> {
     const jobs = wanted.toSorted((a, b) => a.offset - b.offset);
+    return this.#inTurn(jobs[0]?.offset, () => this.#find(jobs));
+  }
+
+  /** A read of the bucket takes no permit, as it may hang. The tier limits those itself. */
+  #inTurn<T>(from: number | undefined, read: () => Promise<T>): Promise<T> {
+    const isLocal = from !== undefined && !this.#partition.log.isEvicted(from);
+    return isLocal && this.#reads !== undefined ? this.#reads.run(read) : read();
+  }
+
+  async #walk(from: number, options: ReadOptions): Promise<RecordWalk> {
+    // Nobody releases the read, as the records are views of its memory.
+    const read = await this.#partition.read(from as Offset, options);
+    if (read.ok) return new RecordWalk(read.batches, read.bytes, read.nextOffset);
+    const { logStartOffset } = this.#partition.log;
+    if (from < logStartOffset) return new RecordWalk([], 0, logStartOffset);
+    // The operator needs the offset to drop a job whose object is lost.
+    const place = read.error === Errors.KAFKA_STORAGE_ERROR ? `offset ${from}: ` : '';
+    throw new ApiError(read.error, place + read.detail);
+  }
+
+  async #walkCommitted(from: number): Promise<RecordWalk> {
+    const walk = await this.#walk(from, NEXT_JOBS);
+    if (walk.nextOffset > from) return walk;
+    throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, `offset ${from} is not committed`);
+  }
+
+  async #find(jobs: readonly Job[]): Promise<FoundJobs> {
     const offers: Offer[] = [];
     const gone: Job[] = [];
     let walk: RecordWalk | undefined;
@@ -129,7 +151,7 @@ export class JobRecords {
       if (foundBytes >= MAX_FOUND_BYTES) break;
       if (walk === undefined || job.offset >= walk.nextOffset) {
         if (scannedBytes >= MAX_SCANNED_BYTES) break;
-        walk = await this.walkCommitted(job.offset);
+        walk = await this.#walkCommitted(job.offset);
         scannedBytes += walk.bytes;
       }
       const cursor = walk.seek(job.offset);

@@ -19,7 +19,7 @@ export class OldestJob {
     this.#queue = queue;
     this.#partition = partition;
     this.#jobs = jobs;
-    this.#records = new JobRecords(queue, partition);
+    this.#records = new JobRecords(queue, partition, deps.reads);
     this.#deps = deps;
   }
 

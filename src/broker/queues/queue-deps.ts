@@ -1,3 +1,4 @@
+import type { Semaphore } from '../../env/concurrency.ts';
 import type { Clock, Random, Timers } from '../../env/ports.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 import type { NodeId } from '../../model/ids.ts';
@@ -41,6 +42,9 @@ export interface QueueDeps {
   readonly replicas: Pick<ReplicaManager, 'image' | 'partition'>;
   readonly memory: QueueMemory;
   readonly loads: LoadLine;
+  /** Of all queues of the node: their reads of the disk, and their copies to dead letters. */
+  readonly reads: Semaphore;
+  readonly copies: Semaphore;
   readonly erasures: Pick<Erasures, 'ofCopies' | 'ofEvents'>;
   /** The wall clock for due times. It leaves out jumps that are soon taken back. */
   nowMs(): number;

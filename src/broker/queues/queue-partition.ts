@@ -71,7 +71,7 @@ export class QueuePartition {
     this.#saved = saved;
     this.jobs = saved.open();
     this.memory = new PartitionMemory(this.jobs, owner, deps.memory);
-    this.records = new JobRecords(owner.queue.name, partition);
+    this.records = new JobRecords(owner.queue.name, partition, deps.reads);
     this.#owner = owner;
     this.#deps = deps;
     this.#mayWarn = onceEvery(BETWEEN_WARNINGS_MS, deps.clock);

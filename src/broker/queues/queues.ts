@@ -1,6 +1,7 @@
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { unknownQueue } from '../../controller/queues/queues.ts';
 import { delay, nextTurn, withTimeout } from '../../env/abortable.ts';
+import { Semaphore } from '../../env/concurrency.ts';
 import { isEventStore, type TopicImage, topicByName } from '../../metadata/image.ts';
 import {
   hasDeadLetters,
@@ -49,6 +50,9 @@ import { WorkerSession, type WorkerSink } from './worker-session.ts';
 const DRAIN_MS = 1_000;
 const CATCH_UP_MS = 2_000;
 const BETWEEN_MEASUREMENTS_MS = 5_000;
+/** Each may take some megabytes, and thousands of partitions may want one at the same moment. */
+const READS_AT_A_TIME = 16;
+const COPIES_AT_A_TIME = 8;
 
 export interface QueuesDeps
   extends Pick<QueueDeps, 'clock' | 'timers' | 'random' | 'logger' | 'background' | 'erasures'> {
@@ -117,6 +121,8 @@ export class Queues implements TopicListener {
     this.#queueDeps = {
       ...deps,
       loads: new LoadLine(deps.background),
+      reads: new Semaphore(READS_AT_A_TIME),
+      copies: new Semaphore(COPIES_AT_A_TIME),
       coordinatorOf: async (queueId) => this.#peers.at(await this.coordinator.find(queueId)),
       nowMs: () => this.nowMs(),
       holdsRetention: (queue, topic) =>

@@ -154,8 +154,8 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
     isSync: true,
     needs: () => [],
     run(context, limits, sink) {
-      const { timers, memory, lookup, meters, refusals } = context;
-      const session = new FetchSession(limits, { timers, memory }, lookup, {
+      const { lookup, meters, refusals } = context;
+      const session = new FetchSession(limits, context, lookup, {
         send: (fetched) => {
           for (const each of fetched) {
             meters.fetched(each, each.batches);

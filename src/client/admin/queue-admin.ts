@@ -229,6 +229,9 @@ export class QueueAdmin {
     const names = ofJobs.flat().map(partitionName);
     const partitions = names.flatMap((each) => byName.get(each) ?? []);
     const denied = topics.filter(({ error }) => error?.code.endsWith('_AUTHORIZATION_FAILED'));
+    const unknown = responses.includes(undefined)
+      ? 'its jobs are not counted, as a leader has not answered'
+      : 'no leader has loaded its jobs';
     const obstacles = [
       ...topics
         .filter((topic) => topic.error !== undefined && !denied.includes(topic))
@@ -238,7 +241,7 @@ export class QueueAdmin {
             : error!.message,
         ),
       ...names.flatMap((each) => {
-        const { obstacle = 'no leader has loaded its jobs' } = byName.get(each) ?? {};
+        const { obstacle = unknown } = byName.get(each) ?? {};
         return obstacle === '' ? [] : [`${each}: ${obstacle}`];
       }),
     ];

@@ -13,7 +13,7 @@ import {
   producersOf,
   type Repetition,
 } from '../derived/producers/producer-admission.ts';
-import { refuseNewProducer } from '../derived/producers/producer-memory.ts';
+import { refuseNewProducer, refuseNewTransaction } from '../derived/producers/producer-memory.ts';
 import { MAY_BE_PARKED } from '../derived/producers/producer-states.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import type { LogShared } from '../log-shared.ts';
@@ -143,12 +143,17 @@ export class LogAppender {
   }
 
   /**
-   * Refuses only the first batch of a producer. One that was forgotten goes on, or its next batch
+   * Refuses only the first batch of a producer or of a transaction. One that was forgotten goes on, or its next batch
    * might overtake the refused one. Markers and deliveries go on, too, as they free memory.
    */
   #checkMemory(batches: readonly BatchView[], origin: LedOrigin): Refusal | null {
     if (origin === 'coordinator' || origin === 'delivery') return null;
-    const { table } = this.#state.producers;
+    const { producers, transactions } = this.#state;
+    const { table } = producers;
+    if (origin === 'transaction' && transactions.openOf(batches[0]!.producerId, 0) === undefined) {
+      const refusal = refuseNewTransaction(this.#shared.budget.heap);
+      if (refusal !== null) return refusal;
+    }
     for (const { hasProducer, baseSequence, producerId } of batches)
       if (hasProducer && mayBeginEpoch(baseSequence) && table.entry(producerId) === undefined)
         return refuseNewProducer(this.#shared.budget.heap, 'refuseProducers');

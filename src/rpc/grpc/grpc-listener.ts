@@ -222,7 +222,7 @@ class GrpcListener implements Listener {
         // Not earlier: if a call is cancelled before this point, grpc-js never reports its end.
         this.#open.add(stream);
         this.#intakes.set(intake, end);
-        intake.open();
+        intake.open(service.streams.has(path) ? limits.streams : undefined);
         this.#admit(call, headers, unread, open, (status) => stream.fail(status));
       });
       return intercept(call, { start: (next) => next(listener) });
@@ -256,8 +256,8 @@ class GrpcListener implements Listener {
     limits: CallLimits,
     end: (error: ProtocolError, detail: string) => void,
   ): { readonly intake: MessageIntake; readonly unread: UnreadRequests } {
-    const intake = new MessageIntake(limits, (error, detail) => {
-      this.#options.onRefused(limitOf(error), peerName(call.getPeer()));
+    const intake = new MessageIntake(limits, (error, detail, limit = limitOf(error)) => {
+      this.#options.onRefused(limit, peerName(call.getPeer()));
       end(error, detail);
     });
     if (!replaceDecoder(call, intake)) {

@@ -1,7 +1,7 @@
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { MemoryCharge } from '../memory-charge.ts';
 import { unaryHeapBytes } from '../protobuf/proto-codec.ts';
-import type { MemoryAccount } from '../transport.ts';
+import type { MemoryAccount, StreamAccount } from '../transport.ts';
 import { FRAME_BYTES } from './message-assembler.ts';
 
 /** The memory that an open call takes, as measured: HTTP/2's stream, grpc-js's call, and ours. */
@@ -14,6 +14,9 @@ const SMALL_PIECE_BYTES = 1024;
 const MAX_DEFLATE_RATIO = 1032;
 const BLOCK_BYTES = 8 * 1024;
 const MIN_BLOCK_BYTES = 256;
+
+/** `limit` names the setting, where the error does not imply it. */
+type Refuse = (error: ProtocolError, detail: string, limit?: string) => void;
 
 export interface IntakeLimits {
   readonly maxMessageBytes: number;
@@ -29,7 +32,7 @@ export interface IntakeLimits {
  */
 export class MessageIntake {
   readonly #limits: IntakeLimits;
-  readonly #refuse: (error: ProtocolError, detail: string) => void;
+  readonly #refuse: Refuse;
   readonly #header: Buffer = Buffer.alloc(FRAME_BYTES);
   #headerBytes = 0;
   /** The length of the arriving message, from its header. */
@@ -43,6 +46,8 @@ export class MessageIntake {
   readonly #call: MemoryCharge;
   #arriving: MemoryCharge;
   readonly #waiting: MemoryCharge[] = [];
+  /** Set while it is charged for this call. */
+  #streams: StreamAccount | undefined;
   #isClosed = false;
   #ticks = 0;
   /** This side has stopped reading, so the rest of a message is not due. */
@@ -55,16 +60,23 @@ export class MessageIntake {
   /** The decoded request stays in memory until the call ends, and is charged, too. */
   isKept = false;
 
-  constructor(limits: IntakeLimits, refuse: (error: ProtocolError, detail: string) => void) {
+  constructor(limits: IntakeLimits, refuse: Refuse) {
     this.#limits = limits;
     this.#refuse = refuse;
     this.#call = new MemoryCharge(limits.memory);
     this.#arriving = new MemoryCharge(limits.memory);
   }
 
-  /** The call has begun. `close` must follow. */
-  open(): void {
-    this.#hold(this.#call, CALL_BYTES);
+  /**
+   * The call has begun. `close` must follow.
+   *
+   * @param streams for a call that may stay open for long
+   */
+  open(streams?: StreamAccount): void {
+    const refusal = streams?.open(CALL_BYTES);
+    if (streams === undefined) this.#hold(this.#call, CALL_BYTES);
+    else if (refusal === undefined) this.#streams = streams;
+    else this.refuse(Errors.BROKER_OVERLOADED, refusal, streams.limit);
   }
 
   /** Takes in `data` and returns the messages that end in it, frames included. */
@@ -95,6 +107,8 @@ export class MessageIntake {
   close(): void {
     this.#isClosed = true;
     for (const each of [...this.#waiting.splice(0), this.#arriving, this.#call]) each.giveBack();
+    this.#streams?.close(CALL_BYTES);
+    this.#streams = undefined;
     this.#pieces = [];
     this.#block = undefined;
   }
@@ -186,8 +200,8 @@ export class MessageIntake {
     return false;
   }
 
-  refuse(error: ProtocolError, detail: string): void {
+  refuse(...reason: Parameters<Refuse>): void {
     this.close();
-    this.#refuse(error, detail);
+    this.#refuse(...reason);
   }
 }

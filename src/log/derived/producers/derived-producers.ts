@@ -17,7 +17,7 @@ import type { Snapshot } from '../snapshot-files.ts';
 import { AbortList } from './abort-list.ts';
 import { ParkedProducers } from './parked-producers.ts';
 import { entryOf, hasTransactions, type ProducerState } from './producer-entry.ts';
-import { ProducerMemory } from './producer-memory.ts';
+import { ABORTS, ProducerMemory } from './producer-memory.ts';
 import {
   decodeKafkaProducers,
   decodeOwnProducers,
@@ -77,7 +77,7 @@ export class DerivedProducers implements DerivedState {
       config,
       topicPartition: { topic },
     } = context;
-    this.#abortsHolder = { kind: 'aborts', name: topic };
+    this.#abortsHolder = { kind: ABORTS, name: topic };
     this.#parked = new ParkedProducers(this.states.table, context.scratch);
     this.#memory = new ProducerMemory(this.states.table, this.#parked, {
       pool: budget.heap,

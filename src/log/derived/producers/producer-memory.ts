@@ -30,6 +30,15 @@ export function refuseNewProducer(
   return { error: Errors.BROKER_OVERLOADED, detail };
 }
 
+export const ABORTS = 'aborts';
+
+/** Why the node lets no transaction begin in a partition; `null` if it does. */
+export function refuseNewTransaction(pool: StatePool): Refusal | null {
+  if (!pool.hasReached(STATE_STEPS.refuseTransactions, ABORTS)) return null;
+  const detail = `the broker has no memory for a new transaction: the aborted ones that its logs keep take ${Math.ceil(pool.heldBytes(ABORTS) / MIB)} MiB (state.heap.bytes); shorten the retention of their topics, or give the broker more memory`;
+  return { error: Errors.BROKER_OVERLOADED, detail };
+}
+
 export interface ProducerMemoryDeps {
   readonly pool: StatePool;
   readonly clock: Clock;

@@ -3,6 +3,7 @@ import { FetchOnce } from '../../../../src/broker/fetch/fetch-once.ts';
 import { type FetchedRecords, FetchSession } from '../../../../src/broker/fetch/fetch-session.ts';
 import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
 import { offset } from '../../../../src/model/ids.ts';
+import { StateBudget } from '../../../../src/model/state-budget.ts';
 import { BatchView } from '../../../../src/records/batch-view.ts';
 import type { Isolation } from '../../../../src/replication/partition.ts';
 import { makeBatch } from '../../log/log-world.ts';
@@ -43,7 +44,11 @@ async function filtered(hiddenTo: number) {
       while (partition.highWatermark < partition.log.logEndOffset);
     },
     stream(): FetchSession {
-      const ports = { timers, memory: new MemoryBudget(64 * MIB) };
+      const ports = {
+        timers,
+        memory: new MemoryBudget(64 * MIB),
+        stateBudget: new StateBudget({ heapBytes: MIB, offHeapBytes: MIB }, () => {}),
+      };
       const session = new FetchSession({ creditBytes: MIB, messageBytes: MIB }, ports, lookup, {
         send: (fetched) => {
           for (const { release } of fetched) release?.();

@@ -1,6 +1,10 @@
 import { expect, test } from 'vitest';
 import { StateBudget } from '../../../../src/model/state-budget.ts';
-import { chargeConnections } from '../../../../src/server/listeners/connection-memory.ts';
+import { MessageIntake } from '../../../../src/rpc/grpc/message-intake.ts';
+import {
+  chargeConnections,
+  streamAccountOf,
+} from '../../../../src/server/listeners/connection-memory.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 
 test('the charge follows the connections until the node stops', async () => {
@@ -15,4 +19,19 @@ test('the charge follows the connections until the node stops', async () => {
   count = 0;
   await pass(6_000);
   expect(budget.heap.heldBytes('connections')).toBe(700_000);
+});
+
+test('idle streams take none of the memory of requests, and are refused when they fill the node', () => {
+  const budget = new StateBudget({ heapBytes: 40 * 1024 ** 2, offHeapBytes: 1e9 }, () => {});
+  const streams = streamAccountOf(budget);
+  const memory = { tryHold: () => false, give() {} };
+  const refusals = [];
+  const intakes = Array.from({ length: 2_561 }, () => {
+    const intake = new MessageIntake({ memory }, (...refusal) => refusals.push(refusal.slice(1)));
+    intake.open(streams);
+    return intake;
+  });
+  expect(refusals).toEqual([[expect.stringContaining('another stream'), 'state.heap.bytes']]);
+  for (const intake of [...intakes, ...intakes]) intake.close();
+  expect(budget.heap.heldBytes()).toBe(0);
 });

@@ -4,7 +4,6 @@ import type { ControllerApi } from '../controller/api/controller-api.ts';
 import type { QuorumApi } from '../controller/api/quorum-api.ts';
 import type { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
-import { Semaphore } from '../env/concurrency.ts';
 import type { PauseStats } from '../env/pause-watch.ts';
 import type {
   Clock,
@@ -47,8 +46,8 @@ import { GroupCoordinator } from './groups/group-coordinator.ts';
 import { GroupMeters } from './groups/group-meters.ts';
 import { KeyWaits } from './keys/key-waits.ts';
 import { NO_ERASING } from './keys/keyed-writes.ts';
-import { ANNOUNCING_READS } from './keys/read-key.ts';
 import { RecordCache } from './keys/record-cache.ts';
+import { ClientReads } from './limits/client-reads.ts';
 import { MemoryBudget } from './limits/memory-budget.ts';
 import { BrokerMeters } from './monitoring/broker-meters.ts';
 import { PartitionMeters } from './monitoring/partition-meters.ts';
@@ -161,7 +160,9 @@ export interface BrokerServices extends BrokerDeps, BrokerSettings {
   readonly partitionMeters: PartitionMeters;
   readonly keyWaits: KeyWaits;
   readonly recordCache: RecordCache;
-  readonly announcingReads: Semaphore;
+  readonly keyReads: ClientReads;
+  /** The fetches of Kafka's clients that need the disk. */
+  readonly fetchReads: ClientReads;
   readonly refusals: RefusalLog;
 }
 
@@ -345,7 +346,8 @@ export function makeServices(
     partitionMeters: byPartition,
     keyWaits: new KeyWaits({ ...deps, replicas }),
     recordCache: new RecordCache(),
-    announcingReads: new Semaphore(ANNOUNCING_READS),
+    keyReads: new ClientReads(2 * 1024 ** 2, memory, deps.timers),
+    fetchReads: new ClientReads(4 * 1024 ** 2, memory, deps.timers),
     producerIds,
     uncleanElections: new UncleanElections({ ...deps, image, isActive, logEnds }),
     topicPurges: new TopicPurges({

@@ -91,6 +91,7 @@ const PREPARE_LIMIT = 2;
 const CLOSED_AT_A_TIME = 64;
 /** Fewer of those with many producers, as their snapshots are in memory meanwhile. */
 const CROWDED_AT_A_TIME = 4;
+const TIME_SEARCHES_AT_A_TIME = 16;
 /**
  * How many logs are closed or recovered at a time for a new name. Other logs need the threads, too.
  */
@@ -226,6 +227,7 @@ export class LogDirectory {
       ),
       readBuffers: new ReadBuffers(),
       readAhead: new ReadAhead(clock, timers),
+      timeSearches: new Semaphore(TIME_SEARCHES_AT_A_TIME),
       writers: new WriteHandles(config.openWritersMax),
       cache: new TailCache(config.tailCacheBytes),
       remote: noRemoteLogs,

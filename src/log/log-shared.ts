@@ -1,3 +1,4 @@
+import type { Semaphore } from '../env/concurrency.ts';
 import type { Clock, FileSystem, Random, Timers } from '../env/ports.ts';
 import type { TopicId } from '../model/ids.ts';
 import type { StateBudget } from '../model/state-budget.ts';
@@ -48,6 +49,8 @@ export interface LogShared {
   readonly readers: SegmentReaders;
   readonly readBuffers: ReadBuffers;
   readonly readAhead: ReadAhead;
+  /** Each search by time holds a piece of a segment, and all clients may seek at once. */
+  readonly timeSearches: Semaphore;
   readonly writers: WriteHandles;
   readonly cache: TailCache;
   remote: RemoteLogs;

@@ -140,6 +140,11 @@ export class Log {
     return this.#state.isEvicted(at);
   }
 
+  /** Whether a read of this record needs a segment file. */
+  isOnlyOnDisk(at: Offset): boolean {
+    return at >= this.localStartOffset && !this.#state.tail.holds(at);
+  }
+
   /** Exclusive. */
   get logEndOffset(): Offset {
     return this.#state.logEndOffset;

@@ -26,6 +26,7 @@ import {
   type PartitionRefusal,
   readerError,
 } from '../../replication/partition-lookup.ts';
+import type { ClientReads } from '../limits/client-reads.ts';
 import { COLD_READS_MAX } from './cold-read-permits.ts';
 import { FetchWait, type PartitionEnd } from './fetch-wait.ts';
 
@@ -128,6 +129,9 @@ export class FetchOnce {
   readonly #lookup: PartitionLookup;
   readonly #select: () => FetchSelection;
   readonly #terms: FetchTerms;
+  readonly #diskReads: ClientReads | undefined;
+  /** Set from the first read of the disk until the end of that round of reads. */
+  #endTurn: (() => void) | undefined;
   #deadlineMs: number;
   #selection: FetchSelection = { requests: [] };
   #wait: FetchWait | null = null;
@@ -141,7 +145,9 @@ export class FetchOnce {
     lookup: PartitionLookup,
     source: FetchSource,
     terms: FetchTerms,
+    diskReads?: ClientReads,
   ) {
+    this.#diskReads = diskReads;
     this.#timers = timers;
     this.#clock = clock;
     this.#lookup = lookup;
@@ -232,6 +238,9 @@ export class FetchOnce {
     } catch (error) {
       release(readings);
       throw error;
+    } finally {
+      this.#endTurn?.();
+      this.#endTurn = undefined;
     }
     return readings;
   }
@@ -263,6 +272,12 @@ export class FetchOnce {
     const { isolation } = this.#terms;
     if (maxBytes === 0 && isInside && !mayExceed) return nothing(partition, from, isolation);
     const endOffset = partition.readableEnd(isolation);
+    const needsDisk = from < endOffset && partition.log.isOnlyOnDisk(from);
+    if (needsDisk && this.#diskReads !== undefined && this.#endTurn === undefined)
+      return this.#diskReads.take().then((endTurn) => {
+        this.#endTurn = endTurn;
+        return request;
+      });
     const aborted = isolation === 'read_committed' ? partition.log.abortedBatches : undefined;
     const options: ReadOptions = { purpose: 'local', maxBytes, isolation, keepsAborted: true };
     const outcome = partition.read(from, options);

@@ -1,4 +1,3 @@
-import type { Semaphore } from '../../env/concurrency.ts';
 import {
   type Hash,
   offsetOf,
@@ -9,18 +8,17 @@ import type { KeyTables } from '../../log/derived/keys/key-tables.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { KeyRead, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
+import type { ClientReads } from '../limits/client-reads.ts';
 import { idBytes, type KeyDeps, KeyedPartition } from './keyed-partition.ts';
-import { type RecordCache, sizeOf } from './record-cache.ts';
-import { readAppend, readRecords, versionsOf } from './stored-records.ts';
+import { type CachedRecords, type RecordCache, sizeOf } from './record-cache.ts';
+import { type FoundRecords, readAppend, readRecords, versionsOf } from './stored-records.ts';
 
 const MAX_EVENTS = 1_000;
 const TIMEOUT_MS = 30_000;
-/** Each copies its records to learn their size, and one write may wake thousands of them. */
-export const ANNOUNCING_READS = 32;
 
 export interface ReadDeps extends KeyDeps {
   readonly recordCache: RecordCache;
-  readonly announcingReads: Semaphore;
+  readonly keyReads: ClientReads;
 }
 
 export type ReadResult = Omit<KeyRecords, 'correlationId' | 'error'>;
@@ -40,7 +38,7 @@ export async function readKey(deps: ReadDeps, read: KeyRead): Promise<ReadResult
   }
   const keyed = new KeyedPartition(deps, read, [read.key], TIMEOUT_MS);
   if (!read.stale) await keyed.confirm();
-  if (keyed.isLookup) return announced(await lookUp(keyed, read), read);
+  if (keyed.isLookup) return announced(await lookUp(keyed, deps, read), read);
   for (;;) {
     const result = await readOnce(keyed, await keyed.tables(), deps, read);
     if (result !== undefined) return announced(result, read);
@@ -60,7 +58,7 @@ function announced(result: ReadResult, { announceAboveBytes }: KeyRead): ReadRes
  * Reads from an ordinary topic. Its index may still have records that compaction or retention has
  * removed.
  */
-async function lookUp(keyed: KeyedPartition, read: KeyRead): Promise<ReadResult> {
+async function lookUp(keyed: KeyedPartition, deps: ReadDeps, read: KeyRead): Promise<ReadResult> {
   const { partition } = keyed;
   const limit = Math.min(read.limit || MAX_EVENTS, MAX_EVENTS);
   let { after = -1, before = Number.POSITIVE_INFINITY } = read;
@@ -71,7 +69,7 @@ async function lookUp(keyed: KeyedPartition, read: KeyRead): Promise<ReadResult>
     const range = { from, to, isBackwards: read.backwards, limit: limit + 1 };
     const offsets = (await tables.find(tables.hashOfKey(read.key), range))?.map(offsetOf);
     if (offsets === undefined) continue;
-    const { records, count } = await readRecords(partition, offsets.slice(0, limit));
+    const { records, count } = await load(deps, keyed, read, offsets.slice(0, limit));
     const more = offsets.length > count;
     // A client goes on from the last record, so a response without records must be the last one.
     if (records.length > 0 || !more) return { records, more };
@@ -84,7 +82,7 @@ async function lookUp(keyed: KeyedPartition, read: KeyRead): Promise<ReadResult>
 async function readOnce(
   keyed: KeyedPartition,
   tables: KeyTables,
-  { recordCache, announcingReads }: ReadDeps,
+  deps: ReadDeps,
   read: KeyRead,
 ): Promise<ReadResult | undefined> {
   const { partition, isTable } = keyed;
@@ -112,10 +110,8 @@ async function readOnce(
   const version = keyed.versionOf(newest[0]);
   const isWanted = !isTable || (version !== undefined && version !== read.after);
   const offsets = isWanted ? pointers.map(offsetOf) : [];
-  const load = () => readRecords(partition, offsets.slice(0, limit), recordCache.of(tables));
-  const { records, missing } = await (read.announceAboveBytes === undefined
-    ? load()
-    : announcingReads.run(load));
+  const cache = deps.recordCache.of(tables);
+  const { records, missing } = await load(deps, keyed, read, offsets.slice(0, limit), cache);
   if (missing !== undefined) return await missed(keyed, tables, hash, missing);
   const other = records.find(({ key }) => Buffer.compare(key, read.key) !== 0);
   if (other !== undefined) return await missed(keyed, tables, hash, other.offset as Offset);
@@ -135,6 +131,23 @@ async function readOnce(
     ({ key }) => Buffer.compare(key, read.key) === 0,
   );
   return { ...result, appendVersion: own?.version ?? at };
+}
+
+/**
+ * Takes a turn among the node's reads. A read of the bucket does not, as it may hang, unless the
+ * gateway asks: one write may wake thousands of its reads.
+ */
+function load(
+  { keyReads }: ReadDeps,
+  { partition }: KeyedPartition,
+  { announceAboveBytes }: KeyRead,
+  offsets: readonly Offset[],
+  cache?: CachedRecords,
+): Promise<FoundRecords> {
+  const read = () => readRecords(partition, offsets, cache);
+  const isCold =
+    announceAboveBytes === undefined && offsets.some((at) => partition.log.isEvicted(at));
+  return offsets.length === 0 || isCold ? read() : keyReads.run(read);
 }
 
 const newestBefore = (to: number): PointerRange => ({ from: 0, to, isBackwards: true, limit: 1 });

@@ -258,6 +258,7 @@ function startFetch(context: Context, source: FetchSource, terms: FetchTerms): F
     },
     source,
     terms,
+    context.fetchReads,
   );
   observeFetch(context, fetch.requests, terms);
   fetch.answered.then(

@@ -72,10 +72,11 @@ export class LogReader {
   ): Promise<TimedOffset | undefined> {
     const { evictedTo } = this.#state;
     // The disk comes first: an eviction is unlikely during that short search, and harmless later.
-    const onDisk =
+    const onDisk = this.#shared.timeSearches.run(() =>
       time === 'largest'
         ? this.#times.largest(endOffset, intervalBytes)
-        : this.#times.firstFrom(time, endOffset, intervalBytes);
+        : this.#times.firstFrom(time, endOffset, intervalBytes),
+    );
     await Promise.allSettled([onDisk]);
     if (evictedTo !== this.#state.evictedTo)
       return await this.offsetForTime(time, endOffset, intervalBytes);

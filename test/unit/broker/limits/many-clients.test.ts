@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { FetchOnce } from '../../../../src/broker/fetch/fetch-once.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 import { queueWorld, upTo } from '../../../support/queue-world.ts';
 
@@ -89,4 +90,45 @@ test('queues whose workers start together take turns to read, and to write dead 
   await pass(3_000);
   expect([reads.most, copies.most]).toEqual([16, 8]);
   for (const name of names) expect((await run(admin.describeQueue(name))).dead).toBe(3);
+});
+
+/** A node whose records are only on its disk, and that has room for four reads of each kind. */
+async function withOldRecords() {
+  const settings = { 'queued.max.request.bytes': '8MiB', 'log.tail.cache.bytes': '0' };
+  const world = await clientWorld({ settings: { ...settings, 'grpc.message.max.bytes': '2MiB' } });
+  const { client, run, pass, cluster } = world;
+  await run(
+    client
+      .admin()
+      .createTopic({ name: 't', partitionCount: 1, configs: { 'key.index': 'lookup' } }),
+  );
+  const producer = client.producer({ key: 'string', value: 'string' });
+  await run(producer.sendBatch(upTo(40).map((n) => ({ topic: 't', key: `k${n}`, value: 'v' }))));
+  await pass(10_000);
+  const { broker } = cluster.servers.node(1).server;
+  const partition = broker.services.replicas.partition('t', 0);
+  const reads = Object.assign(mostAtATime(partition, 'read'), { timers: broker.services.timers });
+  return { ...world, broker, partition, reads };
+}
+
+test('reads by key take turns', async () => {
+  const { client, run, reads } = await withOldRecords();
+  const found = await run(
+    Promise.all(upTo(40).map((n) => client.findByKey('t', `k${n}`, { key: 'string' }))),
+  );
+  expect([found.flat().length, reads.most]).toEqual([40, 4]);
+});
+
+test('fetches take turns only if they need the disk', async () => {
+  const { run, broker, partition, reads } = await withOldRecords();
+  const { timers, clock, lookup, fetchReads } = broker.services;
+  const terms = { minBytes: 1, maxBytes: MIB, maxWaitMs: 0, isolation: 'read_uncommitted' };
+  const claim = { topic: 't', partition: 0, topicId: partition.topicIdBytes, leaderEpoch: -1 };
+  const fetch = (offset) =>
+    new FetchOnce(timers, clock, lookup, [{ ...claim, offset, maxBytes: MIB }], terms, fetchReads)
+      .answered;
+  const responses = await run(Promise.all(upTo(20).map(() => fetch(0))));
+  expect([responses.every(([{ bytes }]) => bytes > 0), reads.most]).toEqual([true, 4]);
+  await run(Promise.all(upTo(20).map(() => fetch(40))));
+  expect(reads.most).toBe(20);
 });

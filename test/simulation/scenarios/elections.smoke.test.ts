@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { supportedFeatures } from '../../../src/model/features.ts';
+import { NEWEST_LEVEL, supportedFeatures } from '../../../src/model/features.ts';
 import { DATA_DIR, hostOf } from '../../support/server-cluster.ts';
 import { PARTITION, REPLICAS, written } from './one-partition.ts';
 
@@ -332,7 +332,7 @@ test('replicas that join a lone leader get its marker, and keep their offsets', 
 
 test('an upgrade protects idle partitions at once', async () => {
   const { cluster, admin, start, settle, replica } = await written({ level: 6 });
-  Object.assign(supportedFeatures[0], { max: 7 });
+  Object.assign(supportedFeatures[0], { max: NEWEST_LEVEL });
   for (const id of [4, ...REPLICAS]) {
     await cluster.stop(id);
     await start(id);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { openClient } from '../../../src/client/client.ts';
-import { supportedFeatures } from '../../../src/model/features.ts';
+import { NEWEST_LEVEL, supportedFeatures } from '../../../src/model/features.ts';
 import { SurvivingNode } from '../../../src/server/storage/quorum-recovery.ts';
 import { DATA_DIR, hostOf } from '../../support/server-cluster.ts';
 import { written } from './one-partition.ts';
@@ -11,7 +11,7 @@ async function setUp(level = 7) {
   const { cluster, crash, start, settle } = world;
   let { client, admin } = world;
   if (level < 7) {
-    Object.assign(supportedFeatures[0], { max: 7 });
+    Object.assign(supportedFeatures[0], { max: NEWEST_LEVEL });
     for (const id of [1, 2, 3, 4]) await cluster.stop(id).then(() => start(id));
   }
   const open = () => client.producer({ transactionalId: 'shop', value: 'string' });

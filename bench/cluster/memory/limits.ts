@@ -6,6 +6,8 @@ const MIB = 1024 ** 2;
 /** How nodes are held to their memory. */
 export interface Limits extends Disposable {
   readonly name: string;
+  /** Whether the kernel kills a node that needs more. */
+  readonly isEnforced: boolean;
   /** What the command of that node begins with. */
   prefix(id: number): readonly string[];
   readonly nodeFlags: readonly string[];
@@ -49,6 +51,7 @@ function cgroups(ids: readonly number[], mib: number): Limits {
   }
   return {
     name: `in cgroups (node ${ids[0]}: the limit is its parent's)`,
+    isEnforced: true,
     prefix: (id) => ['sh', '-c', 'echo $$ > "$0/cgroup.procs" && exec "$@"', joined(id)],
     nodeFlags: [],
     set,
@@ -61,6 +64,7 @@ function emulated(mib: number, why: unknown): Limits {
   const probe = new URL(`limit-probe.ts?bytes=${mib * MIB}`, import.meta.url);
   return {
     name: `emulated (${why})`,
+    isEnforced: false,
     prefix: () => [],
     nodeFlags: [
       `--max-old-space-size=${mib / 2}`,

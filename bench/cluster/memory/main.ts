@@ -40,7 +40,7 @@ export async function runMemory(
   share: number,
 ): Promise<number> {
   const all = Object.keys(STATE_LOADS);
-  let peakMib = 0;
+  let hasHeld = true;
   for (const kind of kinds.length > 0 ? kinds : all) {
     const load = STATE_LOADS[kind];
     if (load === undefined) throw new Error(`${kind} is none of ${all.join(', ')}`);
@@ -54,13 +54,15 @@ export async function runMemory(
     );
     console.log(`${kind}, with ${mib} MiB ${limits.name}`);
     try {
-      peakMib = Math.max(peakMib, await drive(nodes, limits, load, (share * mib) / 512));
+      const peakMib = await drive(nodes, limits, load, (share * mib) / 512);
+      console.log(`  no node has died; the highest RSS was ${peakMib} MiB`);
+      // RSS includes pages of the program that processes share, so it only stands in for a cgroup.
+      hasHeld &&= limits.isEnforced || peakMib <= mib;
     } finally {
       await nodes.close();
     }
   }
-  console.log(`the highest RSS was ${peakMib} MiB (aim: ${mib})`);
-  return peakMib <= mib ? 0 : 1;
+  return hasHeld ? 0 : 1;
 }
 
 /** Returns the highest RSS in MiB. */

@@ -1,7 +1,7 @@
 import { orAbort } from '../../env/abortable.ts';
 import type { ErrorName } from '../../model/errors.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
-import { errorOfRpcStatus } from '../../rpc/error-message.ts';
+import { errorOfRpcStatus, isOutcome } from '../../rpc/error-message.ts';
 import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
 import { call, type Method } from '../../rpc/method.ts';
 import { type Channel, RpcCode, RpcError } from '../../rpc/transport.ts';
@@ -316,16 +316,20 @@ export class BrokerChannels {
 
 const unreachable = (addresses: readonly string[], errors: readonly unknown[]): VarveError => {
   const failures = addresses.map((address, at) => `${address} (${(errors[at] as Error).message})`);
-  const isUntrusted = failures.some((text) => /self-signed|unable to (get|verify)/.test(text));
-  const advice = isUntrusted
-    ? 'give the certificate of its authority in `tls.ca`, as PEM and not as a path'
-    : 'are the addresses those of the gRPC listener (port 9095 by default), and does TLS match?';
   return new VarveError(
     'NETWORK_EXCEPTION',
-    `no broker can be reached at ${failures.join(', ')}; ${advice}`,
+    `no broker can be reached at ${failures.join(', ')}${adviceOn(errors)}`,
     { retriable: true, cause: errors.length === 1 ? errors[0] : new AggregateError(errors) },
   );
 };
+
+function adviceOn(errors: readonly unknown[]): string {
+  // A broker that has refused was reached, and its message says what to do.
+  if (errors.every(isOutcome)) return '';
+  return errors.some((error) => /self-signed|unable to (get|verify)/.test(`${error}`))
+    ? '; give the certificate of its authority in `tls.ca`, as PEM and not as a path'
+    : '; are the addresses those of the gRPC listener (port 9095 by default), and does TLS match?';
+}
 
 const clusterIdOf = (response: unknown): string =>
   (response as { readonly clusterId?: string }).clusterId ?? '';

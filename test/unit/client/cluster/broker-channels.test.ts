@@ -24,8 +24,15 @@ const hanging: Channel = {
   close: async () => {},
 };
 
+const full: Channel = {
+  ...hanging,
+  unary: async () => {
+    throw new RpcError(rpcStatusOf(new ApiError(Errors.BROKER_OVERLOADED, 'no memory')));
+  },
+};
+
 const connect = (wire, address: string, options: ConnectOptions): Channel =>
-  address === 'hangs:9095' ? hanging : wire.connect(address, options);
+  ({ 'hangs:9095': hanging, 'full:9095': full })[address] ?? wire.connect(address, options);
 
 async function setUp(bootstrap: readonly string[], nodes = 2) {
   const world = await brokerWorld({ nodes });
@@ -89,6 +96,12 @@ test('a signal ends a call, also between two attempts', async () => {
   await pass(500);
   controller.abort(new Error('enough'));
   await expect(run(asked)).rejects.toThrow('enough');
+});
+
+test('a first call that is refused gives no advice about the address', async () => {
+  const { channels, run } = await setUp(['full:9095']);
+  const asked = run(channels.callFirst(adminMethods.getCapabilities, {}, { timeoutMs: 1000 }));
+  await expect(asked).rejects.toThrow(/full:9095 \(no memory\)$/);
 });
 
 test('the first call asks each broker once and names them all when none answers', async () => {

@@ -5,6 +5,7 @@ import type { Outcome } from '../client/api/calls.ts';
 import { VarveError } from '../client/errors.ts';
 import { hasReservedPrefix } from '../metadata/image.ts';
 import { COPY_INCOMPLETE, COPY_SOURCE } from '../model/cutover.ts';
+import { replicationFactorOf } from '../model/replication-factor.ts';
 import { DEAD_LETTERS_SETTING, keyedKind, kindDefaults } from '../model/topic-kinds.ts';
 import { type Asking, inParts, whyNoneIsKept } from '../operations/assess-impact.ts';
 import { type ClusterState, configRules, type ExistingTopic, isCopyState } from './resources.ts';
@@ -70,7 +71,7 @@ function topicOf(
     const normal = configRules.normalizeOne(key, value);
     if (typeof normal === 'string') configs.set(key, normal);
   }
-  const factors = partitions.map((each) => each.replicaIds.length - each.removingIds.length);
+  const factors = partitions.map(replicationFactorOf);
   return {
     topicId,
     restore,

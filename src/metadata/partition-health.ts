@@ -64,6 +64,13 @@ export const isMoving = ({
   removing,
 }: Pick<ReplicaAssignment, 'adding' | 'removing'>): boolean => adding.length + removing.length > 0;
 
+/** The replicas once an unfinished move has ended. Their number is the replication factor. */
+export const targetOf = ({
+  replicas,
+  removing,
+}: Pick<ReplicaAssignment, 'replicas' | 'removing'>): NodeId[] =>
+  replicas.filter((node) => !removing.includes(node));
+
 /** How many partitions of the cluster are moving to other brokers. */
 export function countMoving(image: MetadataImage): number {
   let count = 0;

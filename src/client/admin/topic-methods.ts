@@ -1,3 +1,4 @@
+import { replicationFactorOf } from '../../model/replication-factor.ts';
 import { INHERITED_SETTINGS, snapshotTableOf } from '../../model/snapshot-table.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { Admin } from '../api/admin.ts';
@@ -243,5 +244,5 @@ const summaryOf = ({ name, topicId, partitions }: TopicDescription): CreatedTopi
   name,
   topicId,
   partitionCount: partitions.length,
-  replicationFactor: partitions[0]?.replicaIds.length ?? 0,
+  replicationFactor: partitions[0] ? replicationFactorOf(partitions[0]) : 0,
 });

@@ -7,6 +7,7 @@ import { errorText } from '../../client/error-text.ts';
 import { VarveError } from '../../client/errors.ts';
 import { findWaits, topicPagesWithWaits } from '../../client/health/waits.ts';
 import { partitionName } from '../../model/ids.ts';
+import { replicationFactorOf } from '../../model/replication-factor.ts';
 import { promisesOf } from '../../operations/impact.ts';
 import type {
   GroupView,
@@ -149,9 +150,7 @@ const summaryOf = (
   name,
   isInternal: internal,
   partitionCount: partitions.length,
-  replicationFactor: Math.min(
-    ...partitions.map(({ replicaIds, removingIds }) => replicaIds.length - removingIds.length),
-  ),
+  replicationFactor: Math.min(...partitions.map(replicationFactorOf)),
   problem: worstOf(partitions),
   ...totalOf(partitions),
 });

@@ -6,7 +6,7 @@ import {
   type TopicImage,
 } from '../../metadata/image.ts';
 import type { PartitionChangeRecord, ReplicaAssignment } from '../../metadata/metadata-records.ts';
-import { isMoving } from '../../metadata/partition-health.ts';
+import { isMoving, targetOf } from '../../metadata/partition-health.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import { type DamagedReplica, leaderEpoch, type NodeId } from '../../model/ids.ts';
 
@@ -90,7 +90,7 @@ function arrived(
 ): WantedLeadership {
   const { replicas, adding, removing } = wanted.assignment ?? before;
   if (!isMoving({ adding, removing }) || wanted.leader === null) return wanted;
-  const target = replicas.filter((node) => !removing.includes(node));
+  const target = targetOf({ replicas, removing });
   const isr = target.filter((node) => wanted.isr.includes(node));
   const next = isr.find((node) => isActive(image.brokers.get(node)));
   if (next === undefined || !adding.every((node) => isr.includes(node))) return wanted;

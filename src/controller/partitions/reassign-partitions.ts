@@ -6,7 +6,7 @@ import {
   topicByName,
 } from '../../metadata/image.ts';
 import type { ReplicaAssignment } from '../../metadata/metadata-records.ts';
-import { isMoving } from '../../metadata/partition-health.ts';
+import { isMoving, targetOf } from '../../metadata/partition-health.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import { REPLICATION_LEVEL } from '../../model/features.ts';
@@ -88,7 +88,10 @@ function reassign(
   return result(plan.image, name, index, refusal);
 }
 
-/** Changes the replication factor of a topic. New replicas go to the least loaded brokers. */
+/**
+ * Changes the replication factor of a topic. New replicas go to the least loaded brokers. A move
+ * that is under way goes on, as it may empty a broker.
+ */
 function changeReplicationFactor(
   plan: ChangePlan,
   name: string,
@@ -108,7 +111,7 @@ function changeReplicationFactor(
   }
   return topic.partitions.map((partition, index) => {
     const { isr } = partition;
-    const now = originalOf(partition);
+    const now = targetOf(partition);
     const inSync = now.filter((node) => isr.includes(node));
     const others = now.filter((node) => !isr.includes(node));
     const kept = new Set([...inSync, ...others].slice(0, factor));
@@ -139,9 +142,8 @@ function drainBroker(plan: ChangePlan, nodeId: NodeId): ReassignedPartition[] | 
   const moved: ReassignedPartition[] = [];
   for (const topic of image.topics.values()) {
     for (const [index, partition] of topic.partitions.entries()) {
-      const { replicas, removing } = partition;
-      if (!replicas.includes(nodeId) || removing.includes(nodeId)) continue;
-      const target = replicas.filter((node) => !removing.includes(node));
+      const target = targetOf(partition);
+      if (!target.includes(nodeId)) continue;
       const rest = target.filter((node) => node !== nodeId);
       const next = findPlace(image, rest, loads);
       const wanted = target.flatMap((node) => (node === nodeId ? (next ?? []) : node));
@@ -175,9 +177,13 @@ function result(
   partition: number,
   error: Refusal | null,
 ): ReassignedPartition {
-  const { replicas = [], removing = [] } = movableTopic(image, topic)?.partitions[partition] ?? {};
-  const target = replicas.filter((node) => !removing.includes(node));
-  return { topic, partition, replicas: target, ...(error === null ? {} : { error }) };
+  const found = movableTopic(image, topic)?.partitions[partition];
+  return {
+    topic,
+    partition,
+    replicas: found ? targetOf(found) : [],
+    ...(error === null ? {} : { error }),
+  };
 }
 
 function checkedMove(

@@ -8,6 +8,7 @@ import {
   topicByName,
 } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { targetOf } from '../../metadata/partition-health.ts';
 import { kindDefaultsOf } from '../../metadata/topic-kinds.ts';
 import { DEDUPLICATION_WINDOW, deduplicationWindowOf } from '../../model/deduplication.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
@@ -151,7 +152,7 @@ export function createPartitions(
     }
     const full = plan.checkCapacity(totalCount - count);
     if (full !== null) return full;
-    const { replicas } = topic.partitions[0]!;
+    const replicas = targetOf(topic.partitions[0]!);
     if (replicaAssignments !== undefined) {
       const placed = checkAssignments(plan.image, replicaAssignments, {
         count: totalCount - count,

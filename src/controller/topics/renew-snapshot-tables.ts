@@ -1,4 +1,5 @@
 import { isEventStore, type MetadataImage, ownConfigsOf } from '../../metadata/image.ts';
+import { targetOf } from '../../metadata/partition-health.ts';
 import { topicEvents } from '../../metadata/topic-events.ts';
 import { INHERITED_SETTINGS, snapshotTableOf } from '../../model/snapshot-table.ts';
 import type { ChangePlan, DecisionContext } from '../change-plan.ts';
@@ -25,7 +26,7 @@ export function renewSnapshotTables(
     const table = {
       name: known.name,
       partitionCount: topic.partitions.length,
-      replicationFactor: topic.partitions[0]!.replicas.length,
+      replicationFactor: targetOf(topic.partitions[0]!).length,
       configs: { 'key.index': 'table', ...Object.fromEntries(inherited) },
     };
     // The creation is refused if the same request has made the table, which is as good.

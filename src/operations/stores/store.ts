@@ -3,6 +3,7 @@ import { partsOf } from '../../client/client.ts';
 import { VarveError } from '../../client/errors.ts';
 import type { KeyClient } from '../../client/keys/key-client.ts';
 import { Retry } from '../../client/retry.ts';
+import { replicationFactorOf } from '../../model/replication-factor.ts';
 import { COMPRESSION_TYPE, showsCompression } from '../../model/topic-compression.ts';
 import { copyMethods } from '../../rpc/api/services.ts';
 import type {
@@ -51,7 +52,7 @@ export async function findTopic(deps: StoreDeps, name: string): Promise<Store | 
     name,
     topicId: topic!.topicId,
     partitionCount: topic!.partitions.length,
-    replicationFactor: topic!.partitions[0]!.replicaIds.length,
+    replicationFactor: replicationFactorOf(topic!.partitions[0]!),
     configs: Object.fromEntries(own.map((entry) => [entry.name, entry.value])),
     maxAppendBytes: numberOf('max.message.bytes'),
     minCompactionLagMs: numberOf('min.compaction.lag.ms'),

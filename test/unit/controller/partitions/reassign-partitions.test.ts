@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { ChangePlan } from '../../../../src/controller/change-plan.ts';
 import { changeIsr } from '../../../../src/controller/partitions/change-isr.ts';
 import { reassignPartitions } from '../../../../src/controller/partitions/reassign-partitions.ts';
+import { createPartitions } from '../../../../src/controller/topics/change-topics.ts';
 import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { nodeId } from '../../../../src/model/ids.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
@@ -79,6 +80,27 @@ test('a topic with one replica takes records while it gets more', () => {
   }
   // Nine replicas on the four brokers in service.
   expect([...loads.values()].toSorted()).toEqual([2, 2, 2, 3]);
+});
+
+test('a move goes on when the replication factor is set, and a raise can be taken back', () => {
+  const { move, factor, show } = cluster([1, 2], [1]);
+  move(0, 1, 3);
+  factor(2);
+  expect(show(0)).toBe('1 of [1,3,2] +[3] -[2] in sync [1,2]');
+  factor(1);
+  expect(show(1)).toBe('1 of [1] +[] -[] in sync [1]');
+});
+
+test('new partitions get as many replicas as a moving one will have', () => {
+  const { made, move, partition } = cluster([1, 2]);
+  move(0, 1, 3);
+  made.decide((image, position) => {
+    const plan = new ChangePlan(image, position);
+    const context = { config: { maxPartitionsPerTopic: 10 }, voters: [] };
+    const response = createPartitions(plan, [{ name: 't', totalCount: 2 }], context);
+    return { records: plan.records, response };
+  });
+  expect(partition(1).replicas).toHaveLength(2);
 });
 
 test('fewer replicas are those in sync', () => {

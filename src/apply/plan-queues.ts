@@ -104,6 +104,9 @@ export function queueSteps(
     ...state.topics.keys(),
     ...[...declared.keys()].filter((name) => !ofQueues.has(name)),
   ]);
+  // Also where the topic exists: once a queue reads it, no other may choose it for dead letters.
+  for (const queue of queues)
+    if (choosesDeadLetters(queue)) present.delete(queue.after.deadLetters);
   const missingOf = ({ after }: PlannedQueue) => after.topics.find((topic) => !present.has(topic));
   const steps: Step[] = [];
   for (let left = queues; left.length > 0; ) {
@@ -128,12 +131,17 @@ export function queueSteps(
   return steps;
 }
 
+const choosesDeadLetters = ({ name, before, after }: PlannedQueue): boolean =>
+  ![before?.deadLetters, deadLettersOf(name)].includes(after.deadLetters);
+
 function deadLetterProblem(
-  { name, after: { deadLetters, topics } }: PlannedQueue,
+  queue: PlannedQueue,
   owner: string | undefined,
   declared: ReadonlyMap<string, DeclaredTopic>,
   state: ClusterState,
 ): string | false {
+  const { name } = queue;
+  const { deadLetters, topics } = queue.after;
   const { type = 'topic', configs } =
     declared.get(deadLetters) ?? state.topics.get(deadLetters) ?? {};
   if (owner !== undefined && owner !== name) return `has those of queue ${owner}`;
@@ -141,9 +149,8 @@ function deadLetterProblem(
   if (type !== 'topic') return `is a ${type}`;
   if (configs?.get('cleanup.policy')?.includes('compact')) return 'is compacted';
   if (configs?.get('remote.storage.enable') === 'true') return 'has tiered storage';
-  const isChosenNow = owner === undefined && deadLetters !== deadLettersOf(name);
   return (
-    isChosenNow &&
+    choosesDeadLetters(queue) &&
     [...state.queues.values()].some(
       (other) => other.name !== name && other.topics.includes(deadLetters),
     ) &&

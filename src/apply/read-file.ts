@@ -161,7 +161,7 @@ function queueOf(value: Value): DeclaredQueue {
     attempts: count,
     backoff: (each) => each.fields({ firstMs: duration, maxMs: duration }),
     deadLetters: (each) =>
-      /^(true|false)$/i.test(each.plain ?? '')
+      /^(true|false|yes|no|on|off)$/i.test(each.plain ?? '')
         ? each.fail(
             'deadLetters is the name of a topic, and cannot be turned off; leave it out, or put the name in quotes',
           )

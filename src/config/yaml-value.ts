@@ -213,7 +213,7 @@ export function parseYaml(path: string, source: Uint8Array | string, joinsMaps =
     const hint = pattern ? `. ${placeAt(text.search(pattern)).at} has ${advice}` : '';
     throw wrongAt(placeAt(error.pos[0]), (PROBLEMS[error.code] ?? error.message) + hint);
   }
-  const anchors = new Map<string, { readonly content: Content; readonly size: number }>();
+  const anchors = new Map<string, { readonly value: Value; readonly size: number }>();
   let count = 0;
 
   function convert(name: string, place: Place, node: ParsedNode | null, depth: number): Value {
@@ -221,9 +221,14 @@ export function parseYaml(path: string, source: Uint8Array | string, joinsMaps =
     const before = count++;
     const content = node && contentOf(name, place, node, depth + 1);
     if (count > MAX_VALUES) throw wrongAt(place, TOO_MANY);
-    if (node?.anchor) anchors.set(node.anchor, { content, size: count - before });
-    const plain = isScalar(node) && node.type === 'PLAIN' ? node.source : undefined;
-    return new Value(name, place, content, plain);
+    const value = new Value(name, place, content, plainOf(node));
+    if (node?.anchor) anchors.set(node.anchor, { value, size: count - before });
+    return value;
+  }
+
+  function plainOf(node: ParsedNode | null): string | undefined {
+    if (isAlias(node)) return anchors.get(node.source)?.value.plain;
+    return isScalar(node) && node.type === 'PLAIN' ? node.source : undefined;
   }
 
   function contentOf(name: string, place: Place, node: ParsedNode, depth: number): Content {
@@ -235,7 +240,7 @@ export function parseYaml(path: string, source: Uint8Array | string, joinsMaps =
           `no anchor ${shown(node.source)} ends before this line; ${PROBLEMS['BAD_ALIAS']}`,
         );
       count += target.size;
-      return target.content;
+      return target.value.content;
     }
     if (isScalar(node))
       return node.type === 'PLAIN' && /^(|~|null)$/.test(node.source) ? null : node.source;
@@ -273,7 +278,8 @@ export function parseYaml(path: string, source: Uint8Array | string, joinsMaps =
 
 /** Writes each list of scalars on one line, and what a terminal would obey as escapes. */
 export function formatYaml(json: object): string {
-  const document = new Document(json, { aliasDuplicateObjects: false });
+  // YAML 1.1 reads `no` and `off` as false, so they get quotes.
+  const document = new Document(json, { aliasDuplicateObjects: false, compat: 'yaml-1.1' });
   visit(document, {
     Seq(_, list) {
       list.flow = list.items.every(isScalar);

@@ -1,4 +1,4 @@
-import { type Acl, OPERATIONS_ON, WILDCARD } from '../../model/acl.ts';
+import { type Acl, EVERY_USER, OPERATIONS_ON, WILDCARD } from '../../model/acl.ts';
 import { checkTopicName } from '../topics/topic-name.ts';
 
 /**
@@ -10,8 +10,14 @@ export function doubtAbout(acl: Acl): string | undefined {
   const known = OPERATIONS_ON[resource];
   if (operation !== 'All' && !known.includes(operation))
     return `no call needs ${operation} on a ${resource}; its operations are ${known.join(', ')}`;
-  return doubtAboutName(acl);
+  return doubtAboutUser(acl) ?? doubtAboutName(acl);
 }
+
+/** The name in a certificate may well have a `*`, as in `CN=*.example.com`. */
+const doubtAboutUser = ({ principal }: Acl): string | undefined =>
+  principal !== EVERY_USER && principal.includes(WILDCARD) && !principal.includes('=')
+    ? `in ${JSON.stringify(principal)}, * stands for itself; name each user, or all with * alone`
+    : undefined;
 
 export function doubtAboutName({ resource, name, pattern }: Acl): string | undefined {
   if (name === WILDCARD && pattern === 'literal') return undefined;

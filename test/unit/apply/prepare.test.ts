@@ -24,6 +24,15 @@ test('what the cluster cannot take is refused with its line, before any change',
   expect((await run(admin.listTopics())).map(({ name }) => name)).not.toContain('first');
 });
 
+test('a queue chooses a topic for its dead letters before another begins to read it', async () => {
+  const { run, admin } = await queueWorld();
+  await run(admin.createTopic({ name: 'failed', partitionCount: 1 }));
+  await run(
+    apply(admin, 'queues: { a: { topics: failed }, b: { topics: t, deadLetters: failed } }'),
+  );
+  expect((await run(admin.listQueues())).map(({ name }) => name).sort()).toEqual(['a', 'b', 'q']);
+});
+
 test('a queue gets the settings of the file after a warning, and stays paused', async () => {
   const { run, admin } = await queueWorld({ filter: { key: 'a' } });
   const wider = await run(

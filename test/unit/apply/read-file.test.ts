@@ -32,6 +32,7 @@ test.each([
   ['topics:\n  a:\u00a0{}\n  b: {}', /f:2 has a no-break space/],
   ['// mine\n{\n"topics": {}\n}', /comment with #/],
   ['queues:\n  q: { topics: a, deadLetters: false }', /f:2: .*cannot be turned off/],
+  ['x-a: &a off\nqueues: { q: { topics: a, deadLetters: *a } }', /f:2: .*cannot be turned off/],
   ['topics:\n  a:\n    configs: { log.retention.ms: 1 }', /did you mean retention.ms$/],
   ['topics:\n  a:\n    configs: { log.retention.hours: 1 }', /mean retention.ms, which is in ms/],
   ['constructor: 1', /f:1: the file has no field/],
@@ -75,6 +76,7 @@ test.for([
   ['perKey: {}', {}],
   ['perKey: null', undefined],
   ['perKey: ~', undefined],
+  ['x-none: &none null\n    perKey: *none', undefined],
 ])('%s', ([line, perKey]) => {
   expect(parse(`queues:\n  q:\n    topics: a\n    ${line}`).queues[0].spec.perKey).toEqual(perKey);
 });

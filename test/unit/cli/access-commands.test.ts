@@ -174,6 +174,11 @@ test.each([
   expect([code, ...stderr.trim().split('\n')]).toEqual([0, expect.stringContaining(part)]);
 });
 
+test('a * within the name of a user gets a warning', async () => {
+  expect((await admin('acl grant guest.* --group g')).stderr).toContain('* stands for itself');
+  expect((await admin('acl grant CN=*.example.com --group g')).stderr).toBe('');
+});
+
 test('grants that can match get no warning', async () => {
   const options = '--admin --producer .* --consumer * --group a/b --transactional-id t*';
   expect((await admin(`acl grant CN=fine ${options}`)).stderr).toBe('');

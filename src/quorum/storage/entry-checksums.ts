@@ -5,7 +5,8 @@ import type { Entry, Position } from '../../raft/entry.ts';
  * Raft assumes that entries with the same index and epoch are equal. That fails if copies of the
  * voters have elected their own leader, so nodes compare their newest entries on connecting.
  */
-export interface EntryChecksum extends Position {
+export interface EntryChecksum extends Pick<Position, 'index' | 'epoch'> {
+  /** Of this entry alone, where that of a `Position` covers the whole log before it. */
   readonly checksum: number;
 }
 

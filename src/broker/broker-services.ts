@@ -49,6 +49,7 @@ import { NO_ERASING } from './keys/keyed-writes.ts';
 import { RecordCache } from './keys/record-cache.ts';
 import { ClientReads } from './limits/client-reads.ts';
 import { MemoryBudget } from './limits/memory-budget.ts';
+import { type ReadTurns, readTurns } from './limits/read-turns.ts';
 import { BrokerMeters } from './monitoring/broker-meters.ts';
 import { PartitionMeters } from './monitoring/partition-meters.ts';
 import { RefusalLog } from './monitoring/refusal-log.ts';
@@ -160,7 +161,7 @@ export interface BrokerServices extends BrokerDeps, BrokerSettings {
   readonly partitionMeters: PartitionMeters;
   readonly keyWaits: KeyWaits;
   readonly recordCache: RecordCache;
-  readonly keyReads: ClientReads;
+  readonly keyReads: ReadTurns;
   /** The fetches of Kafka's clients that need the disk. */
   readonly fetchReads: ClientReads;
   readonly refusals: RefusalLog;
@@ -346,7 +347,7 @@ export function makeServices(
     partitionMeters: byPartition,
     keyWaits: new KeyWaits({ ...deps, replicas }),
     recordCache: new RecordCache(),
-    keyReads: new ClientReads(2 * 1024 ** 2, memory, deps.timers),
+    keyReads: readTurns(() => new ClientReads(2 * 1024 ** 2, memory, deps.timers)),
     fetchReads: new ClientReads(4 * 1024 ** 2, memory, deps.timers),
     producerIds,
     uncleanElections: new UncleanElections({ ...deps, image, isActive, logEnds }),

@@ -8,7 +8,7 @@ import type { KeyTables } from '../../log/derived/keys/key-tables.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { KeyRead, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
-import type { ClientReads } from '../limits/client-reads.ts';
+import type { ReadTurns } from '../limits/read-turns.ts';
 import { idBytes, type KeyDeps, KeyedPartition } from './keyed-partition.ts';
 import { type CachedRecords, type RecordCache, sizeOf } from './record-cache.ts';
 import { type FoundRecords, readAppend, readRecords, versionsOf } from './stored-records.ts';
@@ -18,7 +18,7 @@ const TIMEOUT_MS = 30_000;
 
 export interface ReadDeps extends KeyDeps {
   readonly recordCache: RecordCache;
-  readonly keyReads: ClientReads;
+  readonly keyReads: ReadTurns;
 }
 
 export type ReadResult = Omit<KeyRecords, 'correlationId' | 'error'>;
@@ -69,7 +69,7 @@ async function lookUp(keyed: KeyedPartition, deps: ReadDeps, read: KeyRead): Pro
     const range = { from, to, isBackwards: read.backwards, limit: limit + 1 };
     const offsets = (await tables.find(tables.hashOfKey(read.key), range))?.map(offsetOf);
     if (offsets === undefined) continue;
-    const { records, count } = await load(deps, keyed, read, offsets.slice(0, limit));
+    const { records, count } = await load(deps, keyed, offsets.slice(0, limit));
     const more = offsets.length > count;
     // A client goes on from the last record, so a response without records must be the last one.
     if (records.length > 0 || !more) return { records, more };
@@ -111,7 +111,7 @@ async function readOnce(
   const isWanted = !isTable || (version !== undefined && version !== read.after);
   const offsets = isWanted ? pointers.map(offsetOf) : [];
   const cache = deps.recordCache.of(tables);
-  const { records, missing } = await load(deps, keyed, read, offsets.slice(0, limit), cache);
+  const { records, missing } = await load(deps, keyed, offsets.slice(0, limit), cache);
   if (missing !== undefined) return await missed(keyed, tables, hash, missing);
   const other = records.find(({ key }) => Buffer.compare(key, read.key) !== 0);
   if (other !== undefined) return await missed(keyed, tables, hash, other.offset as Offset);
@@ -133,21 +133,16 @@ async function readOnce(
   return { ...result, appendVersion: own?.version ?? at };
 }
 
-/**
- * Takes a turn among the node's reads. A read of the bucket does not, as it may hang, unless the
- * gateway asks: one write may wake thousands of its reads.
- */
+/** Takes a turn among the node's reads. */
 function load(
   { keyReads }: ReadDeps,
   { partition }: KeyedPartition,
-  { announceAboveBytes }: KeyRead,
   offsets: readonly Offset[],
   cache?: CachedRecords,
 ): Promise<FoundRecords> {
   const read = () => readRecords(partition, offsets, cache);
-  const isCold =
-    announceAboveBytes === undefined && offsets.some((at) => partition.log.isEvicted(at));
-  return offsets.length === 0 || isCold ? read() : keyReads.run(read);
+  const isEvicted = offsets.some((at) => partition.log.isEvicted(at));
+  return offsets.length === 0 ? read() : keyReads[isEvicted ? 'bucket' : 'disk'].run(read);
 }
 
 const newestBefore = (to: number): PointerRange => ({ from: 0, to, isBackwards: true, limit: 1 });

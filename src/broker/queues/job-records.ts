@@ -1,4 +1,3 @@
-import type { Semaphore } from '../../env/concurrency.ts';
 import { redriveTopicOf } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
@@ -10,6 +9,7 @@ import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { Partition, ReadOptions } from '../../replication/partition.ts';
 import type { PlainRecord } from '../../rpc/api/log-messages.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
+import type { ReadTurns } from '../limits/read-turns.ts';
 import { originAt, RecordWalk } from './record-walk.ts';
 
 const ONE_BATCH: ReadOptions = { purpose: 'point', maxBytes: 1, isolation: 'read_committed' };
@@ -41,12 +41,12 @@ export interface FoundJobs {
 /** Reads the records of one partition for one queue. Its methods throw `ApiError`. */
 export class JobRecords {
   readonly #partition: Partition;
-  readonly #reads: Semaphore | undefined;
+  readonly #reads: ReadTurns | undefined;
   /** Whether it is the partition through which dead letters return. */
   readonly isRedrive: boolean;
 
   /** @param reads shared by the queues of a node, as the size of a read is known only afterwards */
-  constructor(queue: string, partition: Partition, reads?: Semaphore) {
+  constructor(queue: string, partition: Partition, reads?: ReadTurns) {
     this.#partition = partition;
     this.#reads = reads;
     this.isRedrive = partition.topicPartition.topic === redriveTopicOf(queue);
@@ -119,10 +119,9 @@ export class JobRecords {
     return this.#inTurn(jobs[0]?.offset, () => this.#find(jobs));
   }
 
-  /** A read of the bucket takes no permit, as it may hang. The tier limits those itself. */
   #inTurn<T>(from: number | undefined, read: () => Promise<T>): Promise<T> {
-    const isLocal = from !== undefined && !this.#partition.log.isEvicted(from);
-    return isLocal && this.#reads !== undefined ? this.#reads.run(read) : read();
+    if (from === undefined || this.#reads === undefined) return read();
+    return this.#reads[this.#partition.log.isEvicted(from) ? 'bucket' : 'disk'].run(read);
   }
 
   async #walk(from: number, options: ReadOptions): Promise<RecordWalk> {

@@ -8,6 +8,7 @@ import type { QueueStateService } from '../../rpc/generated/varve/internal/v1/qu
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Erasures } from '../erasures/erasures.ts';
+import type { ReadTurns } from '../limits/read-turns.ts';
 import type { LoadLine } from './load-line.ts';
 import type { QueueMeters } from './queue-meters.ts';
 
@@ -43,7 +44,7 @@ export interface QueueDeps {
   readonly memory: QueueMemory;
   readonly loads: LoadLine;
   /** Of all queues of the node: their reads of the disk, and their copies to dead letters. */
-  readonly reads: Semaphore;
+  readonly reads: ReadTurns;
   readonly copies: Semaphore;
   readonly erasures: Pick<Erasures, 'ofCopies' | 'ofEvents'>;
   /** The wall clock for due times. It leaves out jumps that are soon taken back. */

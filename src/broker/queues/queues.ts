@@ -32,6 +32,7 @@ import type { JobPartition } from '../../rpc/generated/varve/v1/job.ts';
 import { SteadyClock } from '../../schedule/steady-clock.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
+import { readTurns } from '../limits/read-turns.ts';
 import type { PeerChannels } from '../peers/peer-channels.ts';
 import { Peers, queuePeerMethods } from '../peers/peer-services.ts';
 import type { Produce } from '../produce/produce.ts';
@@ -121,7 +122,7 @@ export class Queues implements TopicListener {
     this.#queueDeps = {
       ...deps,
       loads: new LoadLine(deps.background),
-      reads: new Semaphore(READS_AT_A_TIME),
+      reads: readTurns(() => new Semaphore(READS_AT_A_TIME)),
       copies: new Semaphore(COPIES_AT_A_TIME),
       coordinatorOf: async (queueId) => this.#peers.at(await this.coordinator.find(queueId)),
       nowMs: () => this.nowMs(),

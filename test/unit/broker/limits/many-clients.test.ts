@@ -111,8 +111,9 @@ async function withOldRecords() {
   return { ...world, broker, partition, reads };
 }
 
-test('reads by key take turns', async () => {
-  const { client, run, reads } = await withOldRecords();
+test.for([false, true])('reads by key take turns; in the bucket: %s', async (isEvicted) => {
+  const { client, run, reads, partition } = await withOldRecords();
+  vi.spyOn(partition.log, 'isEvicted').mockReturnValue(isEvicted);
   const found = await run(
     Promise.all(upTo(40).map((n) => client.findByKey('t', `k${n}`, { key: 'string' }))),
   );

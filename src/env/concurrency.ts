@@ -22,7 +22,9 @@ export class SerialQueue {
   }
 }
 
-/** Runs at most `limit` pieces of asynchronous work at a time. Further ones begin in their order. */
+/**
+ * Runs asynchronous work while what runs weighs less than `limit`. Further work begins in its order.
+ */
 export class Semaphore {
   readonly #waiting = new Set<() => void>();
   #free: number;
@@ -32,26 +34,30 @@ export class Semaphore {
   }
 
   /** The signal ends only the wait for a permit. */
-  async run<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+  async run<T>(work: () => Promise<T>, signal?: AbortSignal, weight = 1): Promise<T> {
     signal?.throwIfAborted();
-    if (this.#free > 0) this.#free--;
-    else await this.#wait(signal);
+    if (this.#free > 0) this.#free -= weight;
+    else await this.#wait(signal, weight);
     try {
       return await work();
     } finally {
-      const [next] = this.#waiting;
-      if (next === undefined) this.#free++;
-      else if (this.#waiting.delete(next)) next();
+      this.#free += weight;
+      for (const begin of this.#waiting) {
+        if (this.#free <= 0) break;
+        begin();
+      }
     }
   }
 
-  #wait(signal: AbortSignal | undefined): Promise<void> {
+  #wait(signal: AbortSignal | undefined, weight: number): Promise<void> {
     return new Promise((resolve, reject) => {
       const leave = (): void => {
         this.#waiting.delete(begin);
         reject(signal!.reason);
       };
       const begin = (): void => {
+        this.#waiting.delete(begin);
+        this.#free -= weight;
         signal?.removeEventListener('abort', leave);
         resolve();
       };

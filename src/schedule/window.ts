@@ -60,6 +60,10 @@ const NEVER = Number.POSITIVE_INFINITY;
 /** When the entries of a purged topic are due. They leave at once, but are not late. */
 export const PURGED_MS = 0;
 
+export interface StoredOutbox extends Position {
+  readonly bytes: number;
+}
+
 /**
  * What a leader knows of its shard: all outboxes, the rules of all repeating entries, an index of
  * all entries, and the earliest entries themselves.
@@ -69,7 +73,7 @@ export const PURGED_MS = 0;
  * the latest entries. A *refill* gets them back from the log.
  */
 export class Window {
-  readonly outboxes: Map<Target, Position> = new Map();
+  readonly outboxes: Map<Target, StoredOutbox> = new Map();
   readonly repeats: Repeats = new Repeats();
   readonly live: LiveRecords;
   readonly ranges: LogRanges;
@@ -123,8 +127,8 @@ export class Window {
     const readable = value !== null && isReadable(key, value) ? value : null;
     if (isOutboxKey(key)) {
       const target = textOf(key, 1);
-      if (readable !== null) this.outboxes.set(target, { dueMs: dueOf(readable), offset });
-      else this.outboxes.delete(target);
+      if (readable === null) this.outboxes.delete(target);
+      else this.outboxes.set(target, { dueMs: dueOf(readable), offset, bytes: readable.length });
       return;
     }
     if (old !== undefined) {

@@ -1,6 +1,6 @@
 import { onHeap, ShardMemory } from '../../coordinator/shard-memory.ts';
 import { Alarm } from '../../env/alarm.ts';
-import type { SerialQueue } from '../../env/concurrency.ts';
+import type { Semaphore, SerialQueue } from '../../env/concurrency.ts';
 import type { Random, SkipCondition } from '../../env/ports.ts';
 import type { TimeSlices } from '../../env/time-slices.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
@@ -22,7 +22,6 @@ import {
   storedProducerId,
   type TargetTopic,
 } from '../../schedule/admission.ts';
-import type { Entry } from '../../schedule/entry-buffer.ts';
 import { planRound, type Round } from '../../schedule/round.ts';
 import type { Now } from '../../schedule/steady-clock.ts';
 import {
@@ -37,7 +36,7 @@ import {
   type Target,
   textOf,
 } from '../../schedule/stored-records.ts';
-import { PURGED_MS, Window } from '../../schedule/window.ts';
+import { PURGED_MS, type StoredOutbox, Window } from '../../schedule/window.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { ProducerIds } from '../produce/producer-ids.ts';
@@ -59,6 +58,8 @@ const BLOCKED_MS = 200;
 /** A target that takes longer for a batch is held. */
 const HELD_MS = 1_000;
 const COMMIT_TIMEOUT_MS = 4_000;
+/** What a delivery takes beside its records. */
+const DELIVERY_BYTES = 4096;
 /**
  * The index lies outside the heap. It counts as heap all the same, as it cannot be evicted, and
  * would take all that the node has for its caches.
@@ -80,6 +81,8 @@ export interface ShardDeps extends ShardLogDeps {
   readonly scans: SerialQueue;
   readonly refills: SerialQueue;
   readonly slices: TimeSlices;
+  /** Limits the bytes of the outboxes that are on their way, for all shards of a broker. */
+  readonly deliveries: Semaphore;
   /** The most weight that may wait. */
   readonly maxWeight: number;
   budgetBytes(): number;
@@ -105,6 +108,7 @@ export class ScheduleShard {
   /** The window that the scan fills, or has filled. */
   #scanned: Window | null = null;
   #isRefilling = false;
+  #isReadingBodies = false;
   #producer: { readonly id: number; serial: number } | null = null;
   /** The targets for which work is under way, and since when. */
   readonly #busy = new Map<Target, number>();
@@ -315,10 +319,10 @@ export class ScheduleShard {
       const nowMs = this.#deps.now().earliestMs;
       this.#runRound(window, nowMs);
       this.#charge();
-      for (const [target, { offset }] of window.outboxes) {
+      for (const [target, outbox] of window.outboxes) {
         if (this.#deps.targets.isSuspended(target)) continue;
         if (!this.#busy.has(target) && !this.#arrived.has(target))
-          this.#workFor(target, () => this.#send(target, offset));
+          this.#workFor([target], () => this.#send(target, outbox));
       }
       let heldMs = window.parkedMs;
       for (const { target, dueMs } of window.heads()) {
@@ -354,9 +358,10 @@ export class ScheduleShard {
       topicOf: (topicId) => targets.byId(topicId),
     });
     for (const target of round.unknown)
-      this.#workFor(target, () => targets.learn(target, this.#ending.signal));
-    for (const [target, entries] of round.unread)
-      this.#workFor(target, () => this.#readBodies(window, entries));
+      this.#workFor([target], () => targets.learn(target, this.#ending.signal));
+    // Bodies take memory until they are packed, so those of one round are read at a time.
+    if (round.unread.size > 0 && this.#isReadingBodies) this.#lastRoundMs = roundMs;
+    else if (round.unread.size > 0) this.#readBodies(window, round.unread);
     if (round.records.length === 0) return;
     this.#lastRoundMs = roundMs;
     try {
@@ -386,10 +391,15 @@ export class ScheduleShard {
     );
   }
 
-  /** The outbox is read anew for each attempt, so that targets that are down take no memory. */
-  async #send(target: Target, offset: number): Promise<void> {
-    const { targets, meters, now } = this.#deps;
+  async #send(target: Target, { offset, bytes }: StoredOutbox): Promise<void> {
     await this.#log.committed(offset + 1, COMMIT_TIMEOUT_MS);
+    const deliver = () => this.#deliver(target, offset);
+    await this.#deps.deliveries.run(deliver, undefined, bytes + DELIVERY_BYTES);
+  }
+
+  /** The outbox is read anew for each attempt, so that targets that are down take no memory. */
+  async #deliver(target: Target, offset: number): Promise<void> {
+    const { targets, meters, now } = this.#deps;
     let outbox: Outbox | undefined;
     await this.#log.valuesAt([offset], (value) => {
       outbox = decodeOutbox(new Uint8Array(value));
@@ -404,11 +414,13 @@ export class ScheduleShard {
       meters.lateness.observe(Math.max(0, now().earliestMs - outbox.dueMs) / 1000);
   }
 
-  #readBodies(window: Window, entries: readonly Entry[]): Promise<void> {
-    return this.#log.valuesAt(
-      entries.map(({ offset }) => offset),
-      (value, offset) => window.keepBody(offset, bodyIn(value)),
-    );
+  #readBodies(window: Window, unread: Round['unread']): void {
+    const offsets = [...unread.values()].flat().map(({ offset }) => offset);
+    this.#isReadingBodies = true;
+    this.#workFor([...unread.keys()], async () => {
+      await this.#log.valuesAt(offsets, (value, offset) => window.keepBody(offset, bodyIn(value)));
+      this.#isReadingBodies = false;
+    });
   }
 
   /** Rounds go on meanwhile. */
@@ -471,11 +483,11 @@ export class ScheduleShard {
     });
   }
 
-  #workFor(target: Target, work: () => Promise<void>): void {
-    this.#busy.set(target, this.#deps.clock.monotonicMs());
+  #workFor(targets: readonly Target[], work: () => Promise<void>): void {
+    for (const target of targets) this.#busy.set(target, this.#deps.clock.monotonicMs());
     this.#keepTrying(async () => {
       await work();
-      this.#busy.delete(target);
+      for (const target of targets) this.#busy.delete(target);
     });
   }
 

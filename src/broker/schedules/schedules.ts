@@ -2,7 +2,7 @@ import { CorruptError } from '../../codec/reader.ts';
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { rethrow } from '../../coordinator/shard-errors.ts';
 import { ShardTopic } from '../../coordinator/shard-topic.ts';
-import { SerialQueue } from '../../env/concurrency.ts';
+import { Semaphore, SerialQueue } from '../../env/concurrency.ts';
 import { PeriodicTask } from '../../env/periodic-task.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
 import {
@@ -68,6 +68,8 @@ const SEGMENT_BYTES = 64 * 1024 * 1024;
  * many.
  */
 const MIN_SHARES = 4;
+/** Leaves room beside a few targets that hang, each with a full outbox from every shard. */
+const MIN_DELIVERY_BYTES = 16 * 1024 * 1024;
 /**
  * A full window is trimmed in one turn of the event loop, which takes about 0.1 s at this size if
  * its entries are small.
@@ -158,6 +160,7 @@ export class Schedules implements TopicListener {
       lister: new ShardLister(deps),
       scans: new SerialQueue(),
       refills: new SerialQueue(),
+      deliveries: new Semaphore(Math.max(MIN_DELIVERY_BYTES, config.scheduleMemoryBytes)),
       slices: new TimeSlices(clock, timers),
       meters: scheduleMeters(deps.metrics, () => [...this.#shards.values()]),
       maxWeight: config.schedulePartitionBytes,

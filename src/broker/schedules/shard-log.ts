@@ -1,6 +1,7 @@
 import { Compression } from '../../codec/compression.ts';
 import { visitRecords } from '../../coordinator/partition-log.ts';
 import { nextTurn } from '../../env/abortable.ts';
+import { SerialQueue } from '../../env/concurrency.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
@@ -16,6 +17,8 @@ import type { Window } from '../../schedule/window.ts';
 export const READ_BYTES: number = 1024 * 1024;
 
 type Visit = (record: StoredRecord, offset: Offset) => void;
+
+type VisitValue = (value: Uint8Array, offset: number) => void;
 
 interface Progress {
   readonly next: Offset;
@@ -37,6 +40,9 @@ export class ScheduleLog {
   readonly #partition: Partition;
   readonly #deps: ShardLogDeps;
   readonly #signal: AbortSignal;
+  readonly #passes = new SerialQueue();
+  /** The pass over wanted offsets that has not begun yet. */
+  #nextPass: { readonly wanted: Map<number, VisitValue>; readonly done: Promise<void> } | undefined;
 
   /** @param signal fires at the end of the leadership */
   constructor(partition: Partition, deps: ShardLogDeps, signal: AbortSignal) {
@@ -85,17 +91,24 @@ export class ScheduleLog {
 
   /**
    * Visits the values at these offsets, except those that compaction has removed. `visit` must copy
-   * what it keeps.
+   * what it keeps. One batch has values for many targets, so calls share a pass that reads it once.
+   * Calls that are under way must want different offsets.
    */
-  async valuesAt(
-    offsets: readonly number[],
-    visit: (value: Uint8Array, offset: number) => void,
-  ): Promise<void> {
-    const wanted = new Set(offsets);
-    for (const from of offsets) {
-      if (!wanted.has(from)) continue;
+  valuesAt(offsets: readonly number[], visit: VisitValue): Promise<void> {
+    if (this.#nextPass === undefined) {
+      const wanted = new Map<number, VisitValue>();
+      this.#nextPass = { wanted, done: this.#passes.run(() => this.#pass(wanted)) };
+    }
+    for (const offset of offsets) this.#nextPass.wanted.set(offset, visit);
+    return this.#nextPass.done;
+  }
+
+  async #pass(wanted: Map<number, VisitValue>): Promise<void> {
+    this.#nextPass = undefined;
+    for (const from of wanted.keys()) {
       await this.read(from as Offset, 1, ({ value }, offset) => {
-        if (wanted.delete(offset) && value !== null) visit(value, offset);
+        if (value !== null) wanted.get(offset)?.(value, offset);
+        wanted.delete(offset);
       });
     }
   }

@@ -1,5 +1,6 @@
 import { delay } from '../../env/abortable.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
+import { targetOf } from '../../metadata/partition-health.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { STANDBY_LEVEL } from '../../model/features.ts';
 import type { BackupDeps } from '../copies.ts';
@@ -152,7 +153,7 @@ function* replicaWarnings(
 ): Iterable<string> {
   for (const { wanted, copy } of matches) {
     const factor = Math.min(wanted.replicationFactor, brokers.size);
-    if (copy.topic.partitions[0]!.replicas.length < factor)
+    if (targetOf(copy.topic.partitions[0]!).length < factor)
       yield `topic ${wanted.name} has too few replicas on the standby; run "varve topic alter ${wanted.name} --replication-factor ${factor}" there`;
   }
 }

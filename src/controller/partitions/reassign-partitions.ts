@@ -105,17 +105,12 @@ function changeReplicationFactor(
   if (refusal !== null) return refusal;
   const loads = loadsOf(plan.image);
   const inService = [...plan.image.brokers.values()].filter(isActive).length;
-  if (factor > inService) {
+  if (factor > inService && topic.partitions.some((each) => targetOf(each).length < factor)) {
     const detail = `topic "${name}" cannot have ${factor} replicas: there ${inService === 1 ? 'is 1 broker' : `are ${inService} brokers`} in service`;
     return refuse('INVALID_REPLICATION_FACTOR', detail);
   }
   return topic.partitions.map((partition, index) => {
-    const { isr } = partition;
-    const now = targetOf(partition);
-    const inSync = now.filter((node) => isr.includes(node));
-    const others = now.filter((node) => !isr.includes(node));
-    const kept = new Set([...inSync, ...others].slice(0, factor));
-    const replicas = now.filter((node) => kept.has(node));
+    const replicas = bestReplicas(plan.image, partition, factor);
     while (replicas.length < factor) {
       const next = findPlace(plan.image, replicas, loads);
       if (next === undefined) {
@@ -127,6 +122,22 @@ function changeReplicationFactor(
     const refused = move(plan, topic, index, replicas);
     return result(plan.image, name, index, refused);
   });
+}
+
+/** The target of a partition, cut down to the replicas that are the first to serve it. */
+function bestReplicas(image: MetadataImage, partition: PartitionImage, most: number): NodeId[] {
+  const { replicas, isr } = partition;
+  const target = targetOf(partition);
+  if (target.length <= most) return [...target];
+  const best = new Set([
+    ...target.filter((node) => isr.includes(node)),
+    ...target.filter((node) => isActive(image.brokers.get(node))),
+    // A replica that was to leave is better than one whose broker is away.
+    ...isr,
+    ...target,
+  ]);
+  const kept = [...best].slice(0, most);
+  return replicas.filter((node) => kept.includes(node));
 }
 
 /**

@@ -110,6 +110,24 @@ test('fewer replicas are those in sync', () => {
   expect(show(0)).toBe('2 of [2] +[] -[] in sync [2]');
 });
 
+test('a lower factor during a move keeps no replica whose broker is away', () => {
+  const { made, move, factor, show } = cluster([1, 2]);
+  move(0, 1, 3);
+  made.fence(1);
+  factor(1);
+  expect(show(0)).toBe('2 of [3,1,2] +[3] -[1,2] in sync [2]');
+  const other = cluster([1, 2]);
+  other.move(0, 1, 3);
+  for (const id of [1, 3]) other.made.fence(id);
+  other.factor(1);
+  expect(other.show(0)).toBe('2 of [2] +[] -[] in sync [2]');
+});
+
+test('a topic may keep its replication factor while brokers are away', () => {
+  const { factor } = cluster([1, 2, 3, 4, 5]);
+  expect(factor(5)).toEqual([{ topic: 't', partition: 0, replicas: [1, 2, 3, 4, 5] }]);
+});
+
 test('no replica goes while too few of those that stay are in sync', () => {
   const { move, inSync, show } = cluster([1, 2, 3]);
   inSync(0, 3);

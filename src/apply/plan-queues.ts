@@ -115,10 +115,10 @@ export function queueSteps(
     );
     if (ready.length === 0) {
       const stuck = later.find((each) => !ofQueues.has(missingOf(each)!)) ?? later[0]!;
-      throw mistake(
-        stuck.at,
-        `queue ${stuck.name} reads ${missingOf(stuck)}, which does not exist; declare it, or create it first`,
-      );
+      const why = ofQueues.has(missingOf(stuck)!)
+        ? "but queues cannot read each other's dead letters in a circle"
+        : 'which does not exist; declare it, or create it first';
+      throw mistake(stuck.at, `queue ${stuck.name} reads ${missingOf(stuck)}, ${why}`);
     }
     for (const { at, name, spec, before, after } of ready) {
       if (before === undefined) steps.push({ action: 'create-queue', at, name, spec, after });
@@ -146,6 +146,10 @@ function deadLetterProblem(
     declared.get(deadLetters) ?? state.topics.get(deadLetters) ?? {};
   if (owner !== undefined && owner !== name) return `has those of queue ${owner}`;
   if (topics.includes(deadLetters)) return 'it reads';
+  // Where topics are added, the old ones leave only after the other changes.
+  const current = queue.before?.topics ?? [];
+  if (current.includes(deadLetters) && topics.some((topic) => !current.includes(topic)))
+    return 'it still reads; change its topics first, and its dead letters in another run';
   if (type !== 'topic') return `is a ${type}`;
   if (configs?.get('cleanup.policy')?.includes('compact')) return 'is compacted';
   if (configs?.get('remote.storage.enable') === 'true') return 'has tiered storage';

@@ -1,9 +1,11 @@
 import type { QueueSettings } from '../client/api/admin-queues.ts';
 import { mistake } from '../config/yaml-value.ts';
 import { deadLettersOf } from '../controller/queues/queue-settings.ts';
+import { collisionKey } from '../metadata/image.ts';
+import { redriveTopicOf } from '../metadata/queues.ts';
 import { snapshotTableOf } from '../model/snapshot-table.ts';
 import { planAcls } from './plan-acls.ts';
-import { planQueue, queueSteps } from './plan-queues.ts';
+import { type PlannedQueue, planQueue, queueSteps } from './plan-queues.ts';
 import { NEW_DEAD_LETTERS, planTopic, withSnapshotTables } from './plan-topics.ts';
 import {
   type ClusterState,
@@ -39,6 +41,7 @@ export function planChanges(file: Declarations, state: ClusterState, prune: bool
   const pruned = scopeOf(prune ? file.prefixes : []);
   const declared = withSnapshotTables(file.topics, state);
   const queues = file.queues.map((queue) => planQueue(queue, state, pruned.name(queue.name)));
+  checkCollisions(declared, queues, state);
   // A queue creates its dead-letter topic, which then has all defaults of that kind.
   const deadLetters = new Set(queues.map(({ after }) => after.deadLetters));
   const {
@@ -72,6 +75,30 @@ export function planChanges(file: Declarations, state: ClusterState, prune: bool
     ],
     notes: [...queues.flatMap(({ notes }) => notes), ...topics.notes, ...acls.notes],
   };
+}
+
+/** The controller validates each step by itself, and so cannot see that two new names collide. */
+function checkCollisions(
+  declared: ReadonlyMap<string, DeclaredTopic>,
+  queues: readonly PlannedQueue[],
+  state: ClusterState,
+): void {
+  const names = new Map(Array.from(state.topics.keys(), (name) => [collisionKey(name), name]));
+  for (const { name } of state.queues.values())
+    names.set(collisionKey(redriveTopicOf(name)), redriveTopicOf(name));
+  const ofQueues = queues.flatMap(({ at, name, after }) => [
+    { at, name: after.deadLetters },
+    { at, name: redriveTopicOf(name) },
+  ]);
+  for (const { at, name } of [...declared.values(), ...ofQueues]) {
+    const other = names.get(collisionKey(name)) ?? name;
+    if (other !== name)
+      throw mistake(
+        at,
+        `topic ${name} collides with topic ${other}: "." and "_" count as the same`,
+      );
+    names.set(collisionKey(name), name);
+  }
 }
 
 function pruneTopics(

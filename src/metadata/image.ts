@@ -321,7 +321,7 @@ export function collidingTopic(image: MetadataImage, name: string): TopicImage |
  * Names that differ only in `.` and `_` collide. Metric names cannot contain a dot, so both topics
  * would be the same there (Kafka's `Topic.unifyCollisionChars`).
  */
-const collisionKey = (name: string): string => name.replaceAll('.', '_');
+export const collisionKey = (name: string): string => name.replaceAll('.', '_');
 
 /**
  * Returns the image after `record`. Records of one log entry have the same position. A record that

@@ -16,6 +16,9 @@ test('what the cluster cannot take is refused with its line, before any change',
     ['queues: { r: { topics: nowhere } }', 'does not exist'],
     ['queues: { r: { topics: first, deadLetters: q.dead-letters } }', 'those of queue q'],
     ['queues: { r: { topics: first, deadLetters: t } }', 'jobs of another queue'],
+    ['queues: { a.b: { topics: first }, a_b: { topics: first } }', 'collides with topic a.b.dead'],
+    ['queues: { r: { topics: first, deadLetters: q_dead-letters } }', 'collides with topic q.dead'],
+    ['queues: { a: { topics: b.dead-letters }, b: { topics: a.dead-letters } }', 'in a circle'],
     ['queues: { q: { topics: first } }', '1 unfinished job in t'],
   ])
     expect(
@@ -191,4 +194,15 @@ test.for(['1d', '30d'])('a restored topic with a window of %s matches its file',
   const other = await world.another();
   await other.restore();
   expect((await other.run(apply(other.admin, text))).steps).toEqual([]);
+});
+
+test('a queue takes a topic that it gives up for its dead letters, unless it also gets a new one', async () => {
+  const { run, admin } = await queueWorld();
+  const file = (queue) => `prefixes: [s.]\ntopics: { s.a:, s.b:, s.c: }\nqueues: { s.q: ${queue} }`;
+  await run(apply(admin, file('{ topics: [s.a, s.b] }')));
+  await expect(run(apply(admin, file('{ topics: s.c, deadLetters: s.a }'), true))).rejects.toThrow(
+    'change its topics first',
+  );
+  await run(apply(admin, file('{ topics: s.b, deadLetters: s.a }'), true));
+  expect((await run(admin.describeQueue('s.q'))).deadLetters).toBe('s.a');
 });

@@ -14,6 +14,7 @@ import type {
   Timers,
 } from '../env/ports.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
+import { type ReadTurns, readTurns } from '../log/read/read-turns.ts';
 import type { TopicLogConfig } from '../log/topic-config.ts';
 import type { LoginConfig } from '../login/login-config.ts';
 import { Logins } from '../login/logins.ts';
@@ -49,7 +50,6 @@ import { NO_ERASING } from './keys/keyed-writes.ts';
 import { RecordCache } from './keys/record-cache.ts';
 import { ClientReads } from './limits/client-reads.ts';
 import { MemoryBudget } from './limits/memory-budget.ts';
-import { type ReadTurns, readTurns } from './limits/read-turns.ts';
 import { BrokerMeters } from './monitoring/broker-meters.ts';
 import { PartitionMeters } from './monitoring/partition-meters.ts';
 import { RefusalLog } from './monitoring/refusal-log.ts';
@@ -164,6 +164,8 @@ export interface BrokerServices extends BrokerDeps, BrokerSettings {
   readonly keyReads: ReadTurns;
   /** The fetches of Kafka's clients that need the disk. */
   readonly fetchReads: ClientReads;
+  /** The pages of jobs and dead letters that this broker puts together. */
+  readonly listings: ClientReads;
   readonly refusals: RefusalLog;
 }
 
@@ -277,7 +279,7 @@ export function makeServices(
     nodeId,
     replicas,
     checkErased: (request) => deadLetterEraser.checkErased(request),
-    findKeyJobs: (request) => findKeyJobs({ queues, deadLetters }, request),
+    findKeyJobs: (request) => findKeyJobs({ queues, deadLetters, listings }, request),
   });
   const deadLetterEraser = new DeadLetterEraser({
     ...deps,
@@ -295,7 +297,8 @@ export function makeServices(
     partitionMeters: byPartition,
   });
   const queues: Queues = new Queues({ ...deps, nodeId, replicas, produce, erasures });
-  const deadLetters = new DeadLetters({ ...deps, nodeId, replicas, lookup, redriveFence });
+  const deadLetters = new DeadLetters({ ...deps, nodeId, replicas, lookup, redriveFence, memory });
+  const listings = new ClientReads(4 * 1024 ** 2, memory, deps.timers);
   const schedules: Schedules = new Schedules({
     ...deps,
     ...settings,
@@ -349,6 +352,7 @@ export function makeServices(
     recordCache: new RecordCache(),
     keyReads: readTurns(() => new ClientReads(2 * 1024 ** 2, memory, deps.timers)),
     fetchReads: new ClientReads(4 * 1024 ** 2, memory, deps.timers),
+    listings,
     producerIds,
     uncleanElections: new UncleanElections({ ...deps, image, isActive, logEnds }),
     topicPurges: new TopicPurges({

@@ -35,6 +35,7 @@ import type { Checkpointable, LogShared } from './log-shared.ts';
 import { emptyLog, type LogContent, newDerived } from './log-state.ts';
 import { ReadAhead } from './read/read-ahead.ts';
 import { ReadBuffers } from './read/read-buffers.ts';
+import { readTurns } from './read/read-turns.ts';
 import { TailCache } from './read/tail-cache.ts';
 import { type LoaderOwner, LogLoader } from './recovery/log-loader.ts';
 import { Scrubber } from './recovery/scrubber.ts';
@@ -92,6 +93,7 @@ const CLOSED_AT_A_TIME = 64;
 /** Fewer of those with many producers, as their snapshots are in memory meanwhile. */
 const CROWDED_AT_A_TIME = 4;
 const TIME_SEARCHES_AT_A_TIME = 16;
+const LOOK_UPS_AT_A_TIME = 32;
 /**
  * How many logs are closed or recovered at a time for a new name. Other logs need the threads, too.
  */
@@ -228,6 +230,7 @@ export class LogDirectory {
       readBuffers: new ReadBuffers(),
       readAhead: new ReadAhead(clock, timers),
       timeSearches: new Semaphore(TIME_SEARCHES_AT_A_TIME),
+      lookUps: readTurns(() => new Semaphore(LOOK_UPS_AT_A_TIME)),
       writers: new WriteHandles(config.openWritersMax),
       cache: new TailCache(config.tailCacheBytes),
       remote: noRemoteLogs,

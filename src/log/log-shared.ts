@@ -11,6 +11,7 @@ import type { LogConfig } from './log-config.ts';
 import type { LogReports } from './log-reports.ts';
 import type { ReadAhead } from './read/read-ahead.ts';
 import type { ReadBuffers } from './read/read-buffers.ts';
+import type { ReadTurns } from './read/read-turns.ts';
 import type { TailCache } from './read/tail-cache.ts';
 import type { RemoteLogs } from './remote-logs.ts';
 import type { SegmentReaders } from './segment/segment-readers.ts';
@@ -51,6 +52,8 @@ export interface LogShared {
   readonly readAhead: ReadAhead;
   /** Each search by time holds a piece of a segment, and all clients may seek at once. */
   readonly timeSearches: Semaphore;
+  /** A `point` or `nearby` read holds a whole batch, however little of it the reader wants. */
+  readonly lookUps: ReadTurns;
   readonly writers: WriteHandles;
   readonly cache: TailCache;
   remote: RemoteLogs;

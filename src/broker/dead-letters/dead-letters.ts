@@ -9,6 +9,7 @@ import type {
   TrimLettersRequest,
   TrimLettersResponse,
 } from '../../rpc/generated/varve/internal/v1/dead_letters.ts';
+import { ClientReads } from '../limits/client-reads.ts';
 import { deleteRecords } from '../offsets/offsets.ts';
 import { deadLetterPeerMethods, Peers } from '../peers/peer-services.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
@@ -20,7 +21,7 @@ import {
   queueIn,
   WAIT_MS,
 } from './dead-letter-deps.ts';
-import { DeadLetterLog } from './dead-letter-log.ts';
+import { DeadLetterLog, PAGE_BYTES } from './dead-letter-log.ts';
 import { Settler } from './settler.ts';
 
 const BETWEEN_ATTEMPTS_MS = 1_000;
@@ -31,12 +32,15 @@ export class DeadLetters implements TopicListener {
   readonly calls: DeadLetterCalls;
   readonly #deps: DeadLetterDeps;
   readonly #peers: Peers<DeadLetterService>;
+  /** Listings, redrives and erasures all read pages, and each may come from many clients at once. */
+  readonly #pages: ClientReads;
   readonly #settlers = new WeakMap<Partition, Settler>();
   readonly #catchingUp = new Set<Settler>();
   readonly #stopping = new AbortController();
 
   constructor(deps: DeadLetterDeps) {
     this.#deps = deps;
+    this.#pages = new ClientReads(4 * PAGE_BYTES, deps.memory, deps.timers);
     this.service = {
       settleLetters: async (request) => {
         const { queue, position } = request.place!;
@@ -46,10 +50,10 @@ export class DeadLetters implements TopicListener {
         // A request that fails may leave jobs after the checkpoint.
         return await settler.settle(request).finally(() => this.#catchUp(settler));
       },
-      listLetters: async (request) => (await this.#open(request.place!)).list(request),
-      countLetters: async ({ place }) => (await this.#open(place!)).count(),
-      findLetters: async (request) =>
-        (await this.#open(request.place!)).find(request, deps.clock.wallMs()),
+      listLetters: (request) => this.#read(request.place!, (log) => log.list(request)),
+      countLetters: ({ place }) => this.#read(place!, (log) => log.count()),
+      findLetters: (request) =>
+        this.#read(request.place!, (log) => log.find(request, deps.clock.wallMs())),
       trimLetters: (request) => this.#trim(request),
     };
     this.#peers = new Peers(deadLetterPeerMethods, this.service, deps);
@@ -110,20 +114,24 @@ export class DeadLetters implements TopicListener {
     );
   }
 
-  async #open({ queue, topicId, partition: index, position }: LetterPlace): Promise<DeadLetterLog> {
+  async #read<T>(
+    { queue, topicId, partition: index, position }: LetterPlace,
+    read: (log: DeadLetterLog) => Promise<T>,
+  ): Promise<T> {
     const image = await awaitMetadata(this.#deps, position);
     const topic = deadLettersOf(image, queue);
     const partition = this.#deps.replicas.partition(topic.name, index);
     // A deposed leader could take a dead letter for missing.
     const isLed = partition?.topicId === topicId && (await partition.isConfirmedLeader());
     if (!isLed || topic.topicId !== topicId) throw notLeader(topic.name, index);
-    return new DeadLetterLog(queueIn(image, queue), topic, partition);
+    const log = new DeadLetterLog(queueIn(image, queue), topic, partition);
+    return await this.#pages.run(() => read(log));
   }
 
   async #trim({ place, ranges }: TrimLettersRequest): Promise<TrimLettersResponse> {
     const { lookup, clock, metadata } = this.#deps;
     const { queue, topicId, partition } = place!;
-    const start = await (await this.#open(place!)).startWithout(ranges);
+    const start = await this.#read(place!, (log) => log.startWithout(ranges));
     // The name may have passed to another topic during the read.
     const topic = deadLettersOf(metadata.image, queue);
     if (topic.topicId !== topicId) throw notLeader(topic.name, partition);

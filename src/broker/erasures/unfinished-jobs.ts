@@ -16,6 +16,7 @@ import type {
 } from '../../rpc/generated/varve/internal/v1/erasure.ts';
 import type { QueueJobs } from '../../rpc/generated/varve/v1/key.ts';
 import type { DeadLetters } from '../dead-letters/dead-letters.ts';
+import type { ClientReads } from '../limits/client-reads.ts';
 import { listJobs } from '../queues/job-list.ts';
 import type { QueuePartition } from '../queues/queue-partition.ts';
 import type { Queues } from '../queues/queues.ts';
@@ -181,7 +182,11 @@ const stateOf = (isRunning: boolean, isDelayed: boolean): State =>
 
 /** Searches one page of the dead letters or redriven jobs that this broker leads. */
 export async function findKeyJobs(
-  { queues, deadLetters }: Pick<JobSearchDeps, 'queues' | 'deadLetters'>,
+  {
+    queues,
+    deadLetters,
+    listings,
+  }: Pick<JobSearchDeps, 'queues' | 'deadLetters'> & { readonly listings: ClientReads },
   { key, from, ...place }: FindKeyJobsRequest,
 ): Promise<FindKeyJobsResponse> {
   const hasKey = (job: { readonly key?: Uint8Array | undefined }): boolean =>
@@ -194,12 +199,13 @@ export async function findKeyJobs(
       .map(({ topic, offset }): KeyJob => ({ topic, offset, state: 'dead' }));
     return { jobs, next: Math.min(next, end), hasMore: next < end };
   }
-  const partition = queues.viewAt(place);
   // A deposed leader would not know the newest redrives.
-  if (!(await partition.source.isConfirmedLeader()))
+  if (!(await queues.viewAt(place).source.isConfirmedLeader()))
     throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
   const query = { state: 'JOB_STATE_UNSPECIFIED', fromOffset: from, limit: PAGE } as const;
-  const { jobs, nextOffset } = await listJobs(partition, [], query, queues.nowMs());
+  const { jobs, nextOffset } = await listings.run(() =>
+    listJobs(queues.viewAt(place), [], query, queues.nowMs()),
+  );
   return {
     jobs: jobs.filter(hasKey).map(({ topic, offset, state, dueMs }) => ({
       topic,

@@ -5,10 +5,10 @@ import {
   pointerTo,
 } from '../../log/derived/keys/entries.ts';
 import type { KeyTables } from '../../log/derived/keys/key-tables.ts';
+import type { ReadTurns } from '../../log/read/read-turns.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { KeyRead, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
-import type { ReadTurns } from '../limits/read-turns.ts';
 import { idBytes, type KeyDeps, KeyedPartition } from './keyed-partition.ts';
 import { type CachedRecords, type RecordCache, sizeOf } from './record-cache.ts';
 import { type FoundRecords, readAppend, readRecords, versionsOf } from './stored-records.ts';

@@ -25,13 +25,13 @@ export class ClientReads {
   }
 
   /** Also waits a while for unsent responses that fill the memory. */
-  run<T>(read: () => Promise<T>): Promise<T> {
+  run<T>(read: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     const memory = this.#memory;
     return this.#permits.run(async () => {
       for (let polls = 0; polls < MOST_POLLS && memory.usedBytes > memory.limitBytes; polls++)
         await delay(POLL_MS, this.#timers);
       return await read();
-    });
+    }, signal);
   }
 
   /** Like `run`. The turn lasts until the result is called. */

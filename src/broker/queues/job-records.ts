@@ -1,3 +1,4 @@
+import type { ReadTurns } from '../../log/read/read-turns.ts';
 import { redriveTopicOf } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
@@ -9,7 +10,6 @@ import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { Partition, ReadOptions } from '../../replication/partition.ts';
 import type { PlainRecord } from '../../rpc/api/log-messages.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
-import type { ReadTurns } from '../limits/read-turns.ts';
 import { originAt, RecordWalk } from './record-walk.ts';
 
 const ONE_BATCH: ReadOptions = { purpose: 'point', maxBytes: 1, isolation: 'read_committed' };

@@ -1,5 +1,6 @@
 import type { Semaphore } from '../../env/concurrency.ts';
 import type { Clock, Random, Timers } from '../../env/ports.ts';
+import type { ReadTurns } from '../../log/read/read-turns.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 import type { NodeId } from '../../model/ids.ts';
 import type { QueueMemory } from '../../queue/queue-memory.ts';
@@ -8,7 +9,6 @@ import type { QueueStateService } from '../../rpc/generated/varve/internal/v1/qu
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Erasures } from '../erasures/erasures.ts';
-import type { ReadTurns } from '../limits/read-turns.ts';
 import type { LoadLine } from './load-line.ts';
 import type { QueueMeters } from './queue-meters.ts';
 

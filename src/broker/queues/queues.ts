@@ -2,6 +2,7 @@ import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { unknownQueue } from '../../controller/queues/queues.ts';
 import { delay, nextTurn, withTimeout } from '../../env/abortable.ts';
 import { Semaphore } from '../../env/concurrency.ts';
+import { readTurns } from '../../log/read/read-turns.ts';
 import { isEventStore, type TopicImage, topicByName } from '../../metadata/image.ts';
 import {
   hasDeadLetters,
@@ -32,7 +33,6 @@ import type { JobPartition } from '../../rpc/generated/varve/v1/job.ts';
 import { SteadyClock } from '../../schedule/steady-clock.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
-import { readTurns } from '../limits/read-turns.ts';
 import type { PeerChannels } from '../peers/peer-channels.ts';
 import { Peers, queuePeerMethods } from '../peers/peer-services.ts';
 import type { Produce } from '../produce/produce.ts';

@@ -23,7 +23,8 @@ const onDeadLettersOf = (queue: string, ...operations: Operation[]): Needs => [
 export const deadLetterUseCases: UseCaseTable<DeadLetterUseCases> = {
   listDeadLetters: {
     needs: ({ name }) => onDeadLettersOf(name, 'Read'),
-    run: ({ deadLetters }, request) => deadLetters.calls.list(request),
+    run: ({ deadLetters, listings, caller }, request) =>
+      listings.run(() => deadLetters.calls.list(request), caller.signal),
   },
   countDeadLetters: {
     needs: ({ name }) => onDeadLettersOf(name, 'Describe'),

@@ -25,15 +25,11 @@ function placeOf({ place }: { readonly place?: JobPartition | undefined }): JobP
 export const jobUseCases: UseCaseTable<JobUseCases> = {
   listJobs: {
     needs,
-    async run(context, request) {
-      const partition = context.queues.viewAt(placeOf(request));
-      const { queues } = context;
-      return await listJobs(
-        partition,
-        queues.workersOf(request.place!.queue),
-        request,
-        queues.nowMs(),
-      );
+    async run({ queues, listings, caller }, request) {
+      const place = placeOf(request);
+      const list = () =>
+        listJobs(queues.viewAt(place), queues.workersOf(place.queue), request, queues.nowMs());
+      return await listings.run(list, caller.signal);
     },
   },
   retryJobs: {

@@ -42,6 +42,7 @@ export class LogReader {
     range: BatchRange,
     intervalBytes: number,
     purpose: ReadPurpose,
+    hasTurn = false,
   ): LogReadOutcome | Promise<LogReadOutcome> {
     const { logStartOffset, logEndOffset, tail } = this.#state;
     const { from, maxBytes } = range;
@@ -52,16 +53,19 @@ export class LogReader {
     }
     const endOffset = offset(Math.min(range.endOffset, logEndOffset));
     if (from >= endOffset) return { ok: true, batches: [], bytes: 0, nextOffset: from };
-    if (from < this.#state.evictedTo)
-      return purpose === 'local'
-        ? EVICTED
-        : this.#shared.remote.read(this.#name, { from, maxBytes, endOffset }, purpose);
-    const recent = tail.read(from, maxBytes, endOffset);
+    const isEvicted = from < this.#state.evictedTo;
+    const recent = isEvicted ? null : tail.read(from, maxBytes, endOffset);
     if (recent !== null) {
       const { batches, bytes, nextOffset } = recent;
       return { ok: true, batches, bytes, nextOffset };
     }
-    return this.#readFromDisk({ from, maxBytes, endOffset }, intervalBytes, purpose);
+    const rest = { from, maxBytes, endOffset };
+    if (!hasTurn && (purpose === 'point' || purpose === 'nearby'))
+      return this.#shared.lookUps[isEvicted ? 'bucket' : 'disk'].run(
+        async () => await this.read(rest, intervalBytes, purpose, true),
+      );
+    if (!isEvicted) return this.#readFromDisk(rest, intervalBytes, purpose);
+    return purpose === 'local' ? EVICTED : this.#shared.remote.read(this.#name, rest, purpose);
   }
 
   /** See `Log.offsetForTime`. */
@@ -94,20 +98,19 @@ export class LogReader {
     purpose: ReadPurpose,
   ): Promise<LogReadOutcome> {
     const { generation } = this.#state;
+    const again = () => this.read(range, intervalBytes, purpose, true);
     try {
       const ahead = await this.#shared.readAhead.take(this.#state, range);
       // The log was truncated. Reading on could report damage in bytes that are just being removed.
-      if (generation !== this.#state.generation)
-        return await this.read(range, intervalBytes, purpose);
+      if (generation !== this.#state.generation) return await again();
       const read = ahead ?? (await this.#readSegment(range, intervalBytes));
       // A truncation during the read may have replaced those bytes.
-      if (generation !== this.#state.generation)
-        return await this.read(range, intervalBytes, purpose);
+      if (generation !== this.#state.generation) return await again();
       if (read.isContinued) this.#readNextAhead(range, read, intervalBytes);
       return { ok: true, ...read };
     } catch (error) {
       if (generation !== this.#state.generation || range.from < this.#state.localStartOffset) {
-        return await this.read(range, intervalBytes, purpose);
+        return await again();
       }
       return this.#refuse(error);
     }

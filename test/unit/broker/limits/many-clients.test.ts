@@ -1,9 +1,14 @@
-import { expect, test, vi } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
+import { DeadLetterLog } from '../../../../src/broker/dead-letters/dead-letter-log.ts';
 import { FetchOnce } from '../../../../src/broker/fetch/fetch-once.ts';
+import { JobRecords } from '../../../../src/broker/queues/job-records.ts';
+import { SegmentReaders } from '../../../../src/log/segment/segment-readers.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 import { queueWorld, upTo } from '../../../support/queue-world.ts';
 
 const MIB = 1024 ** 2;
+
+afterEach(() => vi.restoreAllMocks());
 
 async function nodeWith(kind) {
   const world = await clientWorld({ settings: { 'state.heap.bytes': '40MiB' } });
@@ -132,4 +137,30 @@ test('fetches take turns only if they need the disk', async () => {
   expect([responses.every(([{ bytes }]) => bytes > 0), reads.most]).toEqual([true, 4]);
   await run(Promise.all(upTo(20).map(() => fetch(40))));
   expect(reads.most).toBe(20);
+});
+
+test('look-ups of single batches take turns, whoever asks for them', async () => {
+  const { run, broker, partition } = await withOldRecords();
+  const reads = mostAtATime(SegmentReaders.prototype, 'use');
+  reads.timers = broker.services.timers;
+  const options = { purpose: 'point', maxBytes: 1, isolation: 'read_committed' };
+  const found = await run(Promise.all(upTo(100).map(() => partition.read(0, options))));
+  expect([found.every(({ bytes }) => bytes > 0), reads.most]).toEqual([true, 32]);
+});
+
+test('listings take turns, and so do the pages of dead letters that peers ask for', async () => {
+  const { client, run, pass, broker } = await withOldRecords();
+  const admin = client.admin();
+  const { deadLetters, timers, metadata } = broker.services;
+  await run(admin.createQueue('q', { topics: ['t'], from: 'earliest' }));
+  await pass(1_000);
+  const reads = Object.assign(mostAtATime(JobRecords.prototype, 'walkCommitted'), { timers });
+  await run(Promise.all(upTo(20).map(() => admin.listJobs('q'))));
+  const lists = Object.assign(mostAtATime(deadLetters.calls, 'list'), { timers });
+  await run(Promise.all(upTo(20).map(() => admin.listDeadLetters('q'))));
+  const pages = Object.assign(mostAtATime(DeadLetterLog.prototype, 'count'), { timers });
+  const { topicId } = broker.services.replicas.partition('q.dead-letters', 0);
+  const place = { queue: 'q', topicId, partition: 0, position: metadata.image.position };
+  await run(Promise.all(upTo(20).map(() => deadLetters.service.countLetters({ place }))));
+  expect([reads.most, lists.most, pages.most]).toEqual([4, 4, 4]);
 });

@@ -243,7 +243,12 @@ function frameOf(pieces: readonly Uint8Array[]): Buffer {
 export function resetCall(call: ServerInterceptingCallInterface): boolean {
   const { stream } = call as unknown as CallFields;
   if (stream?.close === undefined) return false;
-  realTime.setImmediate(() => stream.close(HTTP2_CANCEL));
+  realTime.setImmediate(() => {
+    // A reset waits while the socket is busy. If the stream finishes meanwhile, Node destroys it and
+    // forgets the reset. It then makes empty frames for it until the process runs out of memory.
+    stream._final = () => {};
+    stream.close(HTTP2_CANCEL);
+  });
   return true;
 }
 

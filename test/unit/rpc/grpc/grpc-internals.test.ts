@@ -1,5 +1,8 @@
+import { execFile } from 'node:child_process';
 import * as http2 from 'node:http2';
 import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
 import type { ServerInterceptingCallInterface } from '@grpc/grpc-js';
 import { Client, credentials, Server } from '@grpc/grpc-js';
 import { afterEach, expect, test } from 'vitest';
@@ -61,4 +64,11 @@ test("a client's call still leads to its HTTP/2 stream and its decoder", async (
   expect(useAssembler(duplex)).toBe(true);
   duplex.cancel();
   client.close();
+});
+
+test('a reset reaches the client if the rest of the response leaves while it waits', async () => {
+  const program = join(import.meta.dirname, 'reset-on-busy-socket.ts');
+  const limits = { timeout: 15_000, killSignal: 'SIGKILL' };
+  const { stdout } = await promisify(execFile)(process.execPath, [program], limits);
+  expect(Number(stdout)).toBe(http2.constants.NGHTTP2_CANCEL);
 });

@@ -42,6 +42,7 @@ const SHARES = {
 const MAX_IDLE_OPEN_BYTES = 8 * 1024 ** 2;
 /** Every node can spare this much, whatever its settings say. */
 const MIN_BYTES = 1024 ** 2;
+const MIN_BATCH_BYTES = 256 * 1024;
 
 export const StateKind = {
   queues: 'queues',
@@ -131,6 +132,13 @@ export class QueueMemory {
   /** If not, all queues of the node read only a little ahead. */
   get readsFreely(): boolean {
     return readsFreely(this.budget.heap) && readsFreely(this.budget.offHeap);
+  }
+
+  /** How much of a decompressed batch a partition may keep. The rest is decompressed again later. */
+  get batchBytes(): number {
+    const { offHeap } = this.budget;
+    const room = SHARES.readAhead * offHeap.limitBytes - offHeap.heldBytes(StateKind.readAhead);
+    return Math.max(MIN_BATCH_BYTES, room);
   }
 
   /** If not, a queue of the node has records only while a worker waits for them. */

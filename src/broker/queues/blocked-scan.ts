@@ -28,10 +28,11 @@ export class BlockedScan {
 
   /** Looks at the next records. Rejects with `ApiError`. */
   async step(): Promise<void> {
-    const { jobs, records, selector, blockedMarkers, owner, events } = this.#parts;
+    const { jobs, records, selector, blockedMarkers, memory, owner, events } = this.#parts;
     const walk = this.#walk ?? (await records.walkCommitted(jobs.scanOffset!));
     if (owner.signal.aborted) return;
     this.#walk = walk;
+    walk.roomBytes = () => memory.batchBytes;
     for (let count = 0; count < RECORDS_PER_STEP && jobs.scanOffset !== undefined; count++) {
       const cursor = walk.seek(jobs.scanOffset);
       if (cursor === undefined) {

@@ -80,7 +80,7 @@ export class NewJobs {
 
   /** While it reads, `nextOffset` stays as it is: no new record is at hand. Rejects with `ApiError`. */
   async read(): Promise<void> {
-    const { partition, jobs, records, gate, owner, events } = this.#parts;
+    const { partition, jobs, records, gate, memory, owner, events } = this.#parts;
     const { logStartOffset } = partition.log;
     events.deleted([], Math.max(0, logStartOffset - jobs.nextOffset));
     this.#skipTo(logStartOffset);
@@ -89,8 +89,11 @@ export class NewJobs {
     this.#check = await gate.checkWalk(walk, from);
     if (owner.signal.aborted) return;
     if (walk.bytes > 0) this.#countCompacted(walk, from);
+    walk.roomBytes = () => memory.batchBytes;
     if (walk.seek(from) !== undefined) this.#walk = walk;
     else if (walk.bytes > 0) this.#skipTo(walk.nextOffset);
+    // At once, so that the next read to end finds less room.
+    this.#charge();
   }
 
   #endWalk(walk: RecordWalk): undefined {

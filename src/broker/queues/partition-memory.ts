@@ -69,6 +69,10 @@ export class PartitionMemory {
     return this.#queue.readsFreely;
   }
 
+  get batchBytes(): number {
+    return this.#queue.batchBytes;
+  }
+
   isCramped(): boolean {
     this.charge();
     return this.#jobs.isCramped;

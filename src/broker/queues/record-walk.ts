@@ -3,7 +3,7 @@ import { type ScannedLog, type ScanOptions, scanLog } from '../../log/read/scan.
 import { ApiError, Errors } from '../../model/errors.ts';
 import { type Origin, originOf } from '../../queue/origin.ts';
 import type { BatchView } from '../../records/batch-view.ts';
-import { RecordCursor } from '../../records/record-cursor.ts';
+import { RecordCursor, recordsOf } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
@@ -11,7 +11,12 @@ import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 /** The records of one read, in order. A record is decoded only when it is asked for. */
 export class RecordWalk {
   /** Where the next read begins. */
-  readonly nextOffset: number;
+  nextOffset: number;
+  /**
+   * For a walk that is kept: how many decompressed bytes it may hold. It ends within a larger batch,
+   * and lowers `nextOffset`.
+   */
+  roomBytes: (() => number) | undefined;
   readonly bytes: number;
   readonly #batches: readonly Uint8Array[];
   readonly #unread: Iterator<BatchView, undefined>;
@@ -61,8 +66,11 @@ export class RecordWalk {
         this.#cursor = undefined;
         const batch = this.#unread.next().value;
         if (batch === undefined) return undefined;
-        this.#cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
         this.#isCompressed = batch.compression !== 0;
+        this.#cursor =
+          this.#isCompressed && this.roomBytes !== undefined
+            ? this.#openWithin(batch, from, this.roomBytes())
+            : new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
       }
       return this.#cursor;
     } catch (cause) {
@@ -70,6 +78,24 @@ export class RecordWalk {
       const detail = `a batch after offset ${from} cannot be read (${cause.message}); to go on without it, delete the records up to its end`;
       throw new ApiError(Errors.CORRUPT_MESSAGE, detail, { cause });
     }
+  }
+
+  /** Keeps the records from an offset on, up to the one that reaches `maxBytes`. */
+  #openWithin(batch: BatchView, from: number, maxBytes: number): RecordCursor {
+    const records = recordsOf(batch, MAX_DECOMPRESSED_BYTES);
+    const all = new RecordCursor(batch, { records });
+    if (records.length <= maxBytes) return all;
+    let [start, count] = [0, 0];
+    while (all.position - start < maxBytes && all.advance()) {
+      if (all.offset < from) start = all.position;
+      else count++;
+    }
+    if (!all.isAtEnd) {
+      this.nextOffset = all.offset + 1;
+      this.#unread.return?.();
+    }
+    const kept = new Uint8Array(records.subarray(start, all.position));
+    return new RecordCursor(batch, { records: kept, count });
   }
 }
 

@@ -78,6 +78,21 @@ test('many queues with busy workers keep no more records than the budget has roo
   expect(done).toBe(400);
 });
 
+test('queues keep only parts of batches that decompress to more than the room', async () => {
+  const { client, admin, run, pass, sleep, budget } = await smallWorld('64MiB', {}, 1, '2MiB');
+  const producer = client.producer({ compression: 'zstd', batchBytes: 1e6, value: 'json' });
+  const recordOf = (n) => ({ topic: 't', value: `${n}`.padEnd(20_000) });
+  await run(producer.sendBatch(upTo(45).map(recordOf)));
+  const charged = vi.spyOn(budget().offHeap, 'charge');
+  const done = [];
+  await run(admin.createQueue('r', { topics: ['t'] }));
+  const handle = ({ value }) => sleep(100).then(() => done.push(Number(value)));
+  void client.queue('r', { value: 'json' }).run(handle);
+  await pass(6_000);
+  expect(done.sort((a, b) => a - b)).toEqual(upTo(45));
+  expect(Math.max(...charged.mock.calls.map(([, bytes]) => bytes))).toBeLessThan(750_000);
+});
+
 test('keys that only wait for their rate are cheap, named when they fill the queue, and freed', async () => {
   const perKey = { rate: { jobs: 1, perMs: 60_000 } };
   const { work, client, run, pass, health } = await smallWorld('512KiB', { perKey });

@@ -356,15 +356,15 @@ export const logScripts: readonly CrashScript<Expected>[] = [
       limits: { offHeapBytes: 330 },
     },
     async (session) => {
-      // The next entry makes the index grow beyond the budget.
-      for (let at = 0; at < 17; at++) await session.appendDurably('a', { producer: 0 });
+      // The next entry makes the index grow beyond the budget. These are one write, as each
+      // unsynced write of the index would multiply the states of every moment.
+      for (let at = 0; at < 17; at++) session.append('a', { producer: 0 });
+      await session.flushed('a');
       await session.sleep(50);
     },
     async (session) => {
-      for (let at = 0; at < 2; at++) {
-        await session.appendDurably('a', { producer: 0 });
-        await session.sleep(50);
-      }
+      await session.appendDurably('a', { producer: 0 });
+      await session.sleep(50);
     },
   ),
 ];

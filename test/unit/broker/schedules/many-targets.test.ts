@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
+import { ScheduleLog } from '../../../../src/broker/schedules/shard-log.ts';
 import { SCHEDULED_TOPIC } from '../../../../src/metadata/image.ts';
-import { Window } from '../../../../src/schedule/window.ts';
 import { named, scheduleWorld } from '../../../support/schedule-world.ts';
 
 const MIB = 1024 ** 2;
@@ -49,21 +49,15 @@ test('targets that are slow get only so many bytes at a time', async () => {
 });
 
 test('a slow disk is not asked for the large records of more than one round', async () => {
-  const { delivered, pass, shard } = await campaign(6, 600_000);
+  const { delivered, pass } = await campaign(6, 600_000);
   const { promise: isBack, resolve } = Promise.withResolvers();
-  const read = shard.readForFollower.bind(shard);
-  const keepBody = vi.spyOn(Window.prototype, 'keepBody');
-  const append = shard.append.bind(shard);
-  let keptAtFirstRound;
-  vi.spyOn(shard, 'readForFollower').mockImplementation((...all) =>
-    isBack.then(() => read(...all)),
-  );
-  vi.spyOn(shard, 'append').mockImplementation((...all) => {
-    keptAtFirstRound ??= keepBody.mock.calls.length;
-    return append(...all);
+  const { valuesAt } = ScheduleLog.prototype;
+  const asked = vi.spyOn(ScheduleLog.prototype, 'valuesAt').mockImplementation(function (...all) {
+    return isBack.then(() => valuesAt.apply(this, all));
   });
-  await pass(12_000);
+  await pass(20_000);
+  expect(asked).toHaveBeenCalledTimes(1);
   resolve();
   await pass(5_000);
-  expect([keptAtFirstRound, (await delivered()).length]).toEqual([1, 6]);
+  expect(await delivered()).toHaveLength(6);
 });

@@ -9,7 +9,7 @@ import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import { SimulatedMachine } from '../env/simulated-env.ts';
-import { Company, passing, passwordOf, readTopic, Violated } from '../whole/company.ts';
+import { allDone, Company, passing, passwordOf, readTopic, Violated } from '../whole/company.ts';
 import { OrderHistory } from './order-history.ts';
 import { serve, type Version } from './service.ts';
 
@@ -76,6 +76,7 @@ export class DeployLoad implements ClusterLoad {
     const company = this.#company;
     let version: Version = { stores: ['orders-0'], kinds: ['charge'], projectionVersion: 1 };
     try {
+      await this.#placeGroup('orders-0');
       for (const instance of this.#instances) await this.#replace(instance, version);
       for (let count = 0; count < MIN_DEPLOYS || !company.world.isHealed; count++)
         version = await this.#deploy(version);
@@ -101,6 +102,17 @@ export class DeployLoad implements ClusterLoad {
 
   counts(): Iterable<readonly [string, number]> {
     return this.#company.counts;
+  }
+
+  /** A group that is killed before its first commit is new to a copy, and rightly reads all of it. */
+  #placeGroup(topic: string): Promise<void> {
+    return this.#company.change('operator', async (client) => {
+      await client.admin().createEventStore(topic);
+      await client
+        .admin()
+        .resetGroupOffsets('mailers', [{ topic, to: 'earliest' }])
+        .then(allDone);
+    });
   }
 
   async #deploy(old: Version): Promise<Version> {

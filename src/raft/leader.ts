@@ -361,10 +361,17 @@ export class Leader implements Role {
     this.#handover = null;
   }
 
-  /** Tells the target to campaign once it has the whole log, as it can then win the election. */
+  /**
+   * Tells the target to campaign once it has the whole log, as it can then win the election. This
+   * node first answers the changes that it has proposed: as a follower it could only say that their
+   * outcome is unknown. It waits half of the time for that, as its disk may be why it hands over.
+   */
   #finishHandover({ member, matchIndex }: Progress): void {
     if (this.#handover === null || !sameMember(this.#handover.to, member)) return;
-    if (matchIndex < this.#context.log.last.index) return;
+    const { log, writes, commitIndex, config } = this.#context;
+    if (matchIndex < log.last.index) return;
+    const isAnswered = Math.min(commitIndex, writes.persistedIndex) >= log.last.index;
+    if (!isAnswered && this.#handover.ticks < config.electionTicks / 2) return;
     this.#context.send(member, { kind: 'timeout-now', epoch: this.#context.epoch });
   }
 }

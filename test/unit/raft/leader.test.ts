@@ -184,6 +184,40 @@ test('leadership goes to a voter that has everything; meanwhile nothing is propo
   expect(one.node.propose([bytes(1)]).refused).toBeNull();
 });
 
+test.each([
+  ['its own disk', 3, true],
+  ['a majority', 5, false],
+])('a leader answers its changes before it hands over, so it waits for %s', (_, voters, isSlow) => {
+  const one = leading({ voters });
+  one.isSlow = isSlow;
+  one.ask(one.node.propose([bytes(1)]));
+  one.ask(one.node.transferLeadership(memberOf(3)));
+  const { index, epoch } = one.node.status.last;
+  one.matched(3, index);
+  if (isSlow) one.matched(2, index);
+  one.receive(3, heartbeatAnswer(epoch, 0));
+  expect(one.sent('timeout-now')).toEqual([]);
+  if (isSlow) one.persist();
+  else one.matched(2, index);
+  expect(one.node.status.handedIndex).toBe(index);
+  one.receive(3, heartbeatAnswer(epoch, 0));
+  expect(one.sent('timeout-now')).toMatchObject([{ to: 3 }]);
+});
+
+test('a leader whose disk hangs hands over after half an election timeout', () => {
+  const one = leading();
+  one.isSlow = true;
+  one.ask(one.node.propose([bytes(1)]));
+  one.ask(one.node.transferLeadership(memberOf(3)));
+  const { index, epoch } = one.node.status.last;
+  one.tick(4);
+  one.matched(3, index);
+  expect(one.sent('timeout-now')).toEqual([]);
+  one.tick();
+  one.receive(3, heartbeatAnswer(epoch, 0));
+  expect(one.sent('timeout-now')).toMatchObject([{ to: 3 }]);
+});
+
 test('an answer beyond its log, and another leader of its epoch, are impossible', () => {
   const one = leading();
   one.matched(2, 99);

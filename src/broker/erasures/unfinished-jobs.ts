@@ -199,13 +199,14 @@ export async function findKeyJobs(
       .map(({ topic, offset }): KeyJob => ({ topic, offset, state: 'dead' }));
     return { jobs, next: Math.min(next, end), hasMore: next < end };
   }
-  // A deposed leader would not know the newest redrives.
-  if (!(await queues.viewAt(place).source.isConfirmedLeader()))
-    throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
   const query = { state: 'JOB_STATE_UNSPECIFIED', fromOffset: from, limit: PAGE } as const;
-  const { jobs, nextOffset } = await listings.run(() =>
-    listJobs(queues.viewAt(place), [], query, queues.nowMs()),
-  );
+  const { jobs, nextOffset } = await listings.run(async () => {
+    const partition = queues.viewAt(place);
+    // A deposed leader would not know the newest redrives.
+    if (!(await partition.source.isConfirmedLeader()))
+      throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
+    return await listJobs(partition, [], query, queues.nowMs());
+  });
   return {
     jobs: jobs.filter(hasKey).map(({ topic, offset, state, dueMs }) => ({
       topic,

@@ -32,9 +32,8 @@ export class BlockedScan {
     const walk = this.#walk ?? (await records.walkCommitted(jobs.scanOffset!));
     if (owner.signal.aborted) return;
     this.#walk = walk;
-    walk.roomBytes = () => memory.batchBytes;
     for (let count = 0; count < RECORDS_PER_STEP && jobs.scanOffset !== undefined; count++) {
-      const cursor = walk.seek(jobs.scanOffset);
+      const cursor = walk.seek(jobs.scanOffset, memory);
       if (cursor === undefined) {
         jobs.scanTo(walk.nextOffset);
         this.forget();

@@ -45,7 +45,10 @@ export class JobRecords {
   /** Whether it is the partition through which dead letters return. */
   readonly isRedrive: boolean;
 
-  /** @param reads shared by the queues of a node, as the size of a read is known only afterwards */
+  /**
+   * @param reads shared by the queues of a node, as the size of a read is known only afterwards. The
+   * log's own turns end with each read from disk, and so do not limit what a search collects.
+   */
   constructor(queue: string, partition: Partition, reads?: ReadTurns) {
     this.#partition = partition;
     this.#reads = reads;

@@ -60,7 +60,7 @@ export class NewJobs {
     const passedBefore = this.#passed;
     try {
       for (; memory.mayBegin() && this.#passed < PASSED_PER_TURN; this.#passed++) {
-        const cursor = walk.seek(jobs.nextOffset);
+        const cursor = walk.seek(jobs.nextOffset, memory);
         if (cursor === undefined) return this.#endWalk(walk);
         const next = this.#passOrKeep(cursor);
         if (next === undefined) continue;
@@ -89,8 +89,7 @@ export class NewJobs {
     this.#check = await gate.checkWalk(walk, from);
     if (owner.signal.aborted) return;
     if (walk.bytes > 0) this.#countCompacted(walk, from);
-    walk.roomBytes = () => memory.batchBytes;
-    if (walk.seek(from) !== undefined) this.#walk = walk;
+    if (walk.seek(from, memory) !== undefined) this.#walk = walk;
     else if (walk.bytes > 0) this.#skipTo(walk.nextOffset);
     // At once, so that the next read to end finds less room.
     this.#charge();

@@ -12,11 +12,6 @@ import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 export class RecordWalk {
   /** Where the next read begins. */
   nextOffset: number;
-  /**
-   * For a walk that is kept: how many decompressed bytes it may hold. It ends within a larger batch,
-   * and lowers `nextOffset`.
-   */
-  roomBytes: (() => number) | undefined;
   readonly bytes: number;
   readonly #batches: readonly Uint8Array[];
   readonly #unread: Iterator<BatchView, undefined>;
@@ -56,9 +51,11 @@ export class RecordWalk {
   /**
    * Moves to the first record from an offset on. Undefined if there is none.
    *
+   * @param room for a walk that is kept: how many decompressed bytes it may hold. It ends within a
+   * larger batch, and lowers `nextOffset`.
    * @throws ApiError CORRUPT_MESSAGE
    */
-  seek(from: number): RecordCursor | undefined {
+  seek(from: number, room?: { readonly batchBytes: number }): RecordCursor | undefined {
     try {
       while (!this.#isAtRecord || this.#cursor!.offset < from) {
         this.#isAtRecord = this.#cursor?.advance() ?? false;
@@ -68,8 +65,8 @@ export class RecordWalk {
         if (batch === undefined) return undefined;
         this.#isCompressed = batch.compression !== 0;
         this.#cursor =
-          this.#isCompressed && this.roomBytes !== undefined
-            ? this.#openWithin(batch, from, this.roomBytes())
+          this.#isCompressed && room !== undefined
+            ? this.#openWithin(batch, from, room.batchBytes)
             : new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
       }
       return this.#cursor;

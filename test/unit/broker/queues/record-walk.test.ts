@@ -22,8 +22,8 @@ test.for([1, 2_500, 80_000, 1e6])('walks with room for %i bytes give each record
   let mostBytes = 0;
   for (let from = 0; from < 130; ) {
     const walk = new RecordWalk(batches, 0, 130);
-    walk.roomBytes = () => room;
-    for (let at = walk.seek(from); at !== undefined; at = walk.seek(at.offset + 1)) {
+    const seek = (offset) => walk.seek(offset, { batchBytes: room });
+    for (let at = seek(from); at !== undefined; at = seek(at.offset + 1)) {
       seen.push([at.offset, Number(Buffer.from(at.value))]);
       mostBytes = Math.max(mostBytes, at.value.buffer.byteLength, walk.heldBytes);
     }

@@ -9,7 +9,7 @@ import {
   type DeclaredTopic,
   resolveQueue,
 } from './resources.ts';
-import { differences, type Step } from './steps.ts';
+import { addedTopics, differences, type Step } from './steps.ts';
 
 export interface PlannedQueue extends DeclaredQueue {
   readonly before: QueueSettings | undefined;
@@ -140,15 +140,14 @@ function deadLetterProblem(
   declared: ReadonlyMap<string, DeclaredTopic>,
   state: ClusterState,
 ): string | false {
-  const { name } = queue;
-  const { deadLetters, topics } = queue.after;
+  const { name, before, after } = queue;
+  const { deadLetters, topics } = after;
   const { type = 'topic', configs } =
     declared.get(deadLetters) ?? state.topics.get(deadLetters) ?? {};
   if (owner !== undefined && owner !== name) return `has those of queue ${owner}`;
   if (topics.includes(deadLetters)) return 'it reads';
   // Where topics are added, the old ones leave only after the other changes.
-  const current = queue.before?.topics ?? [];
-  if (current.includes(deadLetters) && topics.some((topic) => !current.includes(topic)))
+  if (before?.topics.includes(deadLetters) && addedTopics({ before, after }).length > 0)
     return 'it still reads; change its topics first, and its dead letters in another run';
   if (type !== 'topic') return `is a ${type}`;
   if (configs?.get('cleanup.policy')?.includes('compact')) return 'is compacted';

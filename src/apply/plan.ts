@@ -1,7 +1,7 @@
 import type { QueueSettings } from '../client/api/admin-queues.ts';
 import { mistake } from '../config/yaml-value.ts';
 import { deadLettersOf } from '../controller/queues/queue-settings.ts';
-import { collisionKey } from '../metadata/image.ts';
+import { collisionKey, collisionText } from '../metadata/image.ts';
 import { redriveTopicOf } from '../metadata/queues.ts';
 import { snapshotTableOf } from '../model/snapshot-table.ts';
 import { planAcls } from './plan-acls.ts';
@@ -92,11 +92,7 @@ function checkCollisions(
   ]);
   for (const { at, name } of [...declared.values(), ...ofQueues]) {
     const other = names.get(collisionKey(name)) ?? name;
-    if (other !== name)
-      throw mistake(
-        at,
-        `topic ${name} collides with topic ${other}: "." and "_" count as the same`,
-      );
+    if (other !== name) throw mistake(at, collisionText(name, other));
     names.set(collisionKey(name), name);
   }
 }

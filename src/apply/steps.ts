@@ -40,7 +40,7 @@ export const differences = (before: QueueSettings, after: QueueSettings): (keyof
     (key) => !isDeepStrictEqual(before[key], after[key]),
   );
 
-export const addedTopics = ({ before, after }: QueueChange): string[] =>
+export const addedTopics = ({ before, after }: Pick<QueueChange, 'before' | 'after'>): string[] =>
   after.topics.filter((topic) => !before.topics.includes(topic));
 
 export const removedTopics = ({ before, after }: QueueChange): string[] =>

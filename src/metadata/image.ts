@@ -323,6 +323,10 @@ export function collidingTopic(image: MetadataImage, name: string): TopicImage |
  */
 export const collisionKey = (name: string): string => name.replaceAll('.', '_');
 
+/** Why a new topic cannot have its name. */
+export const collisionText = (name: string, other: string): string =>
+  `topic "${name}" collides with topic "${other}": "." and "_" count as the same`;
+
 /**
  * Returns the image after `record`. Records of one log entry have the same position. A record that
  * does not fit the image is a bug in the code that wrote it, so this is asserted.

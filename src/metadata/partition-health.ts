@@ -1,6 +1,6 @@
 import { type Ailment, ailmentsOf } from '../model/ailments.ts';
 import type { NodeId } from '../model/ids.ts';
-import { liveTopics, type MetadataImage, type PartitionImage } from './image.ts';
+import { liveTopics, type MetadataImage, type PartitionImage, type TopicImage } from './image.ts';
 import type { ReplicaAssignment } from './metadata-records.ts';
 import { minInSyncOf } from './topic-safety.ts';
 
@@ -70,6 +70,9 @@ export const targetOf = ({
   removing,
 }: Pick<ReplicaAssignment, 'replicas' | 'removing'>): NodeId[] =>
   replicas.filter((node) => !removing.includes(node));
+
+/** The replication factor of a topic is that of its first partition. */
+export const factorOf = ({ partitions }: TopicImage): number => targetOf(partitions[0]!).length;
 
 /** How many partitions of the cluster are moving to other brokers. */
 export function countMoving(image: MetadataImage): number {

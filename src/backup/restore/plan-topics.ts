@@ -1,6 +1,6 @@
 import { activatesCompression } from '../../controller/topics/compressed-topics.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
-import { targetOf } from '../../metadata/partition-health.ts';
+import { factorOf } from '../../metadata/partition-health.ts';
 import { COPY_CUTOVER, COPY_SOURCE, parseCutover } from '../../model/cutover.ts';
 import { DEDUPLICATION_WINDOW, retentionCovering } from '../../model/deduplication.ts';
 import { nameList } from '../../model/name-list.ts';
@@ -89,8 +89,8 @@ function planReplicas(
   warn: Warn,
 ): number {
   const wanted = options.replicationFactor ?? backup.replicationFactor;
-  const first = topicByName(image, name)?.partitions[0];
-  const begun = present?.replicationFactor ?? (first && targetOf(first).length);
+  const topic = topicByName(image, name);
+  const begun = present?.replicationFactor ?? (topic && factorOf(topic));
   const factor = begun ?? options.replicationFactor ?? Math.min(wanted, image.brokers.size);
   if (factor !== wanted)
     warn(

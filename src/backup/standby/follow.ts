@@ -1,6 +1,6 @@
 import { delay } from '../../env/abortable.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
-import { targetOf } from '../../metadata/partition-health.ts';
+import { factorOf } from '../../metadata/partition-health.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { STANDBY_LEVEL } from '../../model/features.ts';
 import type { BackupDeps } from '../copies.ts';
@@ -153,7 +153,7 @@ function* replicaWarnings(
 ): Iterable<string> {
   for (const { wanted, copy } of matches) {
     const factor = Math.min(wanted.replicationFactor, brokers.size);
-    if (targetOf(copy.topic.partitions[0]!).length < factor)
+    if (factorOf(copy.topic) < factor)
       yield `topic ${wanted.name} has too few replicas on the standby; run "varve topic alter ${wanted.name} --replication-factor ${factor}" there`;
   }
 }

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { VarveError } from '../../client/errors.ts';
 import { mapLimited } from '../../env/concurrency.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
-import { targetOf } from '../../metadata/partition-health.ts';
+import { factorOf } from '../../metadata/partition-health.ts';
 import type { Standby } from '../../metadata/standby.ts';
 import { nameList } from '../../model/name-list.ts';
 import { DamageError } from '../../object-store/store.ts';
@@ -209,7 +209,7 @@ async function withProgress(
   return {
     ...wanted,
     histories,
-    present: { ends, replicationFactor: targetOf(topic.partitions[0]!).length },
+    present: { ends, replicationFactor: factorOf(topic) },
   };
 }
 

@@ -1,4 +1,4 @@
-import { collidingTopic, type MetadataImage } from '../../metadata/image.ts';
+import { collidingTopic, collisionText, type MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
@@ -178,10 +178,7 @@ function checkNameIsFree(image: MetadataImage, name: string): Refusal | null {
   const other = collidingTopic(image, name);
   if (other === undefined) return null;
   if (other.name === name) return refuse('TOPIC_ALREADY_EXISTS', `topic "${name}" exists`);
-  return refuse(
-    'INVALID_TOPIC_EXCEPTION',
-    `topic "${name}" collides with topic "${other.name}": "." and "_" count as the same`,
-  );
+  return refuse('INVALID_TOPIC_EXCEPTION', collisionText(name, other.name));
 }
 
 /** On Windows, and by default on macOS, `Orders-0` and `orders-0` are one folder. */

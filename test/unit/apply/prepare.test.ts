@@ -16,8 +16,11 @@ test('what the cluster cannot take is refused with its line, before any change',
     ['queues: { r: { topics: nowhere } }', 'does not exist'],
     ['queues: { r: { topics: first, deadLetters: q.dead-letters } }', 'those of queue q'],
     ['queues: { r: { topics: first, deadLetters: t } }', 'jobs of another queue'],
-    ['queues: { a.b: { topics: first }, a_b: { topics: first } }', 'collides with topic a.b.dead'],
-    ['queues: { r: { topics: first, deadLetters: q_dead-letters } }', 'collides with topic q.dead'],
+    ['queues: { a.b: { topics: first }, a_b: { topics: first } }', 'collides with topic "a.b.dead'],
+    [
+      'queues: { r: { topics: first, deadLetters: q_dead-letters } }',
+      'collides with topic "q.dead',
+    ],
     ['queues: { a: { topics: b.dead-letters }, b: { topics: a.dead-letters } }', 'in a circle'],
     ['queues: { q: { topics: first } }', '1 unfinished job in t'],
   ])

@@ -94,6 +94,7 @@ const CLOSED_AT_A_TIME = 64;
 const CROWDED_AT_A_TIME = 4;
 const TIME_SEARCHES_AT_A_TIME = 16;
 const LOOK_UPS_AT_A_TIME = 32;
+const REBUILDS_AT_A_TIME = 4;
 /**
  * How many logs are closed or recovered at a time for a new name. Other logs need the threads, too.
  */
@@ -229,6 +230,7 @@ export class LogDirectory {
       ),
       readBuffers: new ReadBuffers(),
       readAhead: new ReadAhead(clock, timers),
+      rebuilds: new Semaphore(REBUILDS_AT_A_TIME),
       timeSearches: new Semaphore(TIME_SEARCHES_AT_A_TIME),
       lookUps: readTurns(() => new Semaphore(LOOK_UPS_AT_A_TIME)),
       writers: new WriteHandles(config.openWritersMax),

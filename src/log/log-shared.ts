@@ -52,6 +52,8 @@ export interface LogShared {
   readonly readAhead: ReadAhead;
   /** Each search by time holds a piece of a segment, and all clients may seek at once. */
   readonly timeSearches: Semaphore;
+  /** A truncation rebuilds the derived state from the log, and a deposed leader truncates all. */
+  readonly rebuilds: Semaphore;
   /** A `point` or `nearby` read holds a whole batch, however little of it the reader wants. */
   readonly lookUps: ReadTurns;
   readonly writers: WriteHandles;

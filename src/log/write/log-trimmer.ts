@@ -171,7 +171,7 @@ export class LogTrimmer {
    * lowered, then segments are deleted from the last one back, and then the file is truncated.
    */
   async truncateEnd(target: Offset, intervalBytes: number): Promise<Offset> {
-    const { checkpoints, readers } = this.#shared;
+    const { checkpoints, readers, rebuilds } = this.#shared;
     const state = this.#state;
     const segment = state.segmentOf(target);
     const { batch, indexes } = await readers.use(segment, intervalBytes, async (open) => {
@@ -212,11 +212,13 @@ export class LogTrimmer {
     await readers.forget(segment);
     await this.#disk.truncate(segment, position, endOffset);
     if (position === 0) segment.firstTimestampMs = -1;
-    await state.derived.truncate({
-      from: state.segments[0]!.baseOffset,
-      to: endOffset,
-      replay: (from, derived) => this.#replay(from, derived, intervalBytes),
-    });
+    await rebuilds.run(() =>
+      state.derived.truncate({
+        from: state.segments[0]!.baseOffset,
+        to: endOffset,
+        replay: (from, derived) => this.#replay(from, derived, intervalBytes),
+      }),
+    );
     return endOffset;
   }
 

@@ -1,5 +1,6 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { offsetOf } from '../../../src/log/derived/keys/entries.ts';
+import { DerivedProducers } from '../../../src/log/derived/producers/derived-producers.ts';
 import { verifyFolder } from '../../../src/log/recovery/inspect.ts';
 import { offset } from '../../../src/model/ids.ts';
 import { BatchView } from '../../../src/records/batch-view.ts';
@@ -130,4 +131,26 @@ it('key indexes share one budget, find every key, and give all back', async () =
   }
   await world.run(world.directory.close());
   expect([...world.budget.offHeap.bytesByKind(), ...world.budget.heap.bytesByKind()]).toEqual([]);
+});
+
+it('only a few logs rebuild their producers at a time when all are truncated', async () => {
+  const world = new LogWorld(3);
+  await world.start();
+  const { directory } = world;
+  const logs = Array.from({ length: 20 }, (_, partition) =>
+    directory.openLog({ topic: 'orders', partition }, orders, world.topicConfig),
+  );
+  for (const log of [...logs, ...logs]) log.append(makeBatch({}), epoch0, 'client');
+  await world.settle(100);
+  const { truncate } = DerivedProducers.prototype;
+  let [running, most] = [0, 0];
+  using _ = vi
+    .spyOn(DerivedProducers.prototype, 'truncate')
+    .mockImplementation(async function (rest) {
+      most = Math.max(most, ++running);
+      await new Promise((resolve) => world.env.timers.after(1_000, resolve));
+      await truncate.call(this, rest).finally(() => running--);
+    });
+  await world.run(Promise.all(logs.map((log) => log.truncateTo(offset(1)))));
+  expect([most, ...new Set(logs.map(({ logEndOffset }) => logEndOffset))]).toEqual([4, 1]);
 });

@@ -11,11 +11,15 @@ export const MEMORY_SHARES = {
   waitingConnections: 0.5,
   /** Unread responses of unary calls. Past it, the largest owner loses its oldest. */
   unreadResponses: 0.5,
+  /** What is still to come of the large messages whose turn it is, while memory is short. */
+  arrivingTurns: 0.25,
+  /** The HTTP/2 windows of all idle connections together. */
+  windows: 0.25,
   /**
-   * Beside the limit, for what distant clients send to paused calls. Within the limit it would keep
-   * the calls that wait for memory from ever going on.
+   * Beside the limit, for what windows let clients send to paused calls. Within the limit it would
+   * keep the calls that wait for memory from ever going on.
    */
-  unreadRequests: 0.25,
+  unreadRequests: 0.75,
   /** One read of a fetch stream. */
   streamRead: 0.125,
   /** The most that one request to schedule records counts for. */

@@ -151,9 +151,12 @@ export interface MemoryAccount {
    */
   hold(bytes: number): boolean;
   give(bytes: number): void;
+  /** Without them, neither windows nor arriving messages are limited. */
+  readonly limitBytes?: number;
+  readonly usedBytes?: number;
   /** A stream stops when its client does not read, but unary calls can come without end. */
   readonly unread?: MemoryPool<UnreadMessages>;
-  /** What wide windows let clients send to calls that the server does not read. */
+  /** What windows let clients send to calls that the server does not read. */
   readonly unreadRequests?: MemoryPool<UnreadMessages>;
 }
 

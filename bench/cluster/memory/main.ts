@@ -4,6 +4,7 @@ import { type Client, connect } from '../../../src/client/main.ts';
 import { sleep } from '../../load/clock.ts';
 import { ClusterNodes, ENTRY } from '../nodes.ts';
 import { loopback } from '../wires.ts';
+import { bufferedClients } from './clients.ts';
 import { groups, schedules, transactionalIds } from './coordinators.ts';
 import { emptyQueues } from './empty-queues.ts';
 import { keyIndexes, segmentIndexes } from './indexes.ts';
@@ -20,6 +21,7 @@ export const STATE_LOADS: Readonly<Record<string, StateLoad>> = {
   transactions: transactionalIds,
   schedules,
   producers: shortProducers,
+  clients: bufferedClients,
   'key-indexes': keyIndexes,
   'segment-indexes': segmentIndexes,
 };

@@ -27,10 +27,12 @@ import type {
   Credentials,
   Listener,
   ListenOptions,
+  MemoryAccount,
   RpcStatus,
   ServerHandlers,
   TlsOptions,
 } from '../transport.ts';
+import { ArrivalTurns } from './arrival-turns.ts';
 import { ConnectionGuard } from './connection-guard.ts';
 import { divertPlain } from './first-byte.ts';
 import { credentialsOf, takeAuthorization } from './grpc-headers.ts';
@@ -41,8 +43,10 @@ import { GrpcServerStream, type StreamHandler } from './grpc-server-stream.ts';
 import { addStandardServices, isHealth, type StandardServices } from './grpc-standard-services.ts';
 import { toGrpcStatus } from './grpc-status.ts';
 import { MessageIntake } from './message-intake.ts';
+import { MIN_WINDOW_BYTES } from './receive-window.ts';
 import { UnreadRequests } from './unread-requests.ts';
 import { SendQueue, STALL_TICKS, UnsentMessages } from './unsent-messages.ts';
+import { WindowShares } from './window-shares.ts';
 
 /**
  * Memory that one connection may make Node's HTTP/2 hold, in MiB. Beyond it, new streams are
@@ -77,6 +81,12 @@ export async function openGrpcListener(
   return listener;
 }
 
+/** Limits how fast the calls that share a budget fill it. */
+interface Inflow {
+  readonly shares: WindowShares;
+  readonly turns: ArrivalTurns;
+}
+
 class GrpcListener implements Listener {
   readonly #timers: Timers;
   readonly #reportUnexpected: (error: unknown) => void;
@@ -93,6 +103,7 @@ class GrpcListener implements Listener {
   /** The intakes of open calls, each with the function that ends its call. */
   readonly #intakes = new Map<MessageIntake, (error: ProtocolError, detail: string) => void>();
   readonly #unsent = new Map<CallLimits, UnsentMessages>();
+  readonly #inflows = new Map<MemoryAccount, Inflow>();
   readonly #stops: (() => void)[];
   #address = '';
   #closing: Promise<void> | undefined;
@@ -260,13 +271,33 @@ class GrpcListener implements Listener {
       this.#options.onRefused(limit, peerName(call.getPeer()));
       end(error, detail);
     });
-    if (!replaceDecoder(call, intake)) {
-      this.#reportUnexpected(new Error('messages are not bounded: grpc-js has changed inside'));
-    }
-    const unread = new UnreadRequests(streamOf(call), limits.memory.unreadRequests, () =>
+    const { shares, turns } = this.#inflowOf(limits);
+    const unread = new UnreadRequests(streamOf(call), shares, limits.memory.unreadRequests, () =>
       intake.refuse(Errors.BROKER_OVERLOADED, 'unread requests take all the memory that they may'),
     );
+    intake.isStalled = () => unread.isStalled;
+    streamOf(call).once('close', () => turns.leave(unread));
+    const write = (data: Buffer): Buffer[] => {
+      const messages = intake.write(data);
+      const { missingBytes } = intake;
+      if (messages.length > 0) turns.leave(unread);
+      // The rest of a smaller one is on its way already.
+      if (missingBytes > MIN_WINDOW_BYTES) turns.ask(unread, missingBytes);
+      return messages;
+    };
+    if (!replaceDecoder(call, { write })) {
+      this.#reportUnexpected(new Error('messages are not bounded: grpc-js has changed inside'));
+    }
     return { intake, unread };
+  }
+
+  #inflowOf({ memory }: CallLimits): Inflow {
+    const inflow = this.#inflows.get(memory) ?? {
+      shares: new WindowShares(memory, this.#timers),
+      turns: new ArrivalTurns(memory, this.#timers),
+    };
+    this.#inflows.set(memory, inflow);
+    return inflow;
   }
 
   #unsentOf(limits: CallLimits): UnsentMessages {

@@ -52,6 +52,8 @@ export class MessageIntake {
   #ticks = 0;
   /** This side has stopped reading, so the rest of a message is not due. */
   isPaused = false;
+  /** Whether the message waits for its turn to arrive. */
+  isStalled = (): boolean => false;
   /**
    * A message is due from the start of the call: the request of a unary call, until its client has
    * finished sending.
@@ -92,6 +94,13 @@ export class MessageIntake {
     return this.#isClosed ? [] : messages;
   }
 
+  /** What is still to come of the arriving message. */
+  get missingBytes(): number {
+    return this.#headerBytes < FRAME_BYTES || this.#isClosed
+      ? 0
+      : this.#messageBytes - this.#pieceBytes;
+  }
+
   /** The owner has received the oldest waiting message. */
   taken(): void {
     this.#waiting.shift()?.giveBack();
@@ -115,7 +124,8 @@ export class MessageIntake {
 
   /** Returns for how many calls of `tick` in a row the same message has been due. */
   tick(): number {
-    const isDue = this.isAwaited || (this.#headerBytes > 0 && !this.isPaused);
+    const isDue =
+      (this.isAwaited || (this.#headerBytes > 0 && !this.isPaused)) && !this.isStalled();
     this.#ticks = isDue && !this.#isClosed ? this.#ticks + 1 : 0;
     return this.#ticks;
   }

@@ -6,6 +6,8 @@ import type { Http2Session } from 'node:http2';
  * default of 64 KiB 100 %.
  */
 export const SERVER_WINDOW_BYTES: number = 2 * 1024 * 1024;
+/** HTTP/2's default. No window is narrower. */
+export const MIN_WINDOW_BYTES: number = 64 * 1024;
 /** Bytes that a broker may send before a client has read them. */
 export const CLIENT_WINDOW_BYTES: number = 4 * 1024 * 1024;
 /** Beyond this, the credit of producers, consumers and followers limits the rate. */
@@ -21,10 +23,10 @@ type Session = Pick<
 const windows = new WeakMap<Session, ReceiveWindow>();
 
 /** The window of a connection. The first call opens it to `bytes`. */
-export function windowOf(session: Session, bytes: number): ReceiveWindow {
+export function windowOf(session: Session, bytes: number, shareBytes?: number): ReceiveWindow {
   let window = windows.get(session);
   if (window === undefined) {
-    window = new ReceiveWindow(session, bytes);
+    window = new ReceiveWindow(session, bytes, shareBytes);
     windows.set(session, window);
   }
   return window;
@@ -38,14 +40,19 @@ export class ReceiveWindow {
   readonly #session: Session;
   #bytes = 0;
   #maxBytes = MAX_WINDOW_BYTES;
+  #shareBytes: number;
+  /** The window of streams that the peer was told last. */
+  #toldBytes = 0;
   /** Since the last ping. */
   #arrivedBytes = 0;
   /** Longer samples have waited behind data, or for a busy peer. */
   #shortestMs = Number.POSITIVE_INFINITY;
   #isPinging = false;
+  #isTelling = false;
 
-  constructor(session: Session, bytes: number) {
+  constructor(session: Session, bytes: number, shareBytes: number = Number.POSITIVE_INFINITY) {
     this.#session = session;
+    this.#shareBytes = shareBytes;
     this.#resize(bytes);
   }
 
@@ -62,9 +69,14 @@ export class ReceiveWindow {
   /** Limits the windows of streams from now on. That of the connection buffers nothing. */
   limitTo(bytes: number): void {
     this.#maxBytes = bytes;
-    if (this.#bytes <= bytes || !this.#isOpen) return;
-    this.#bytes = bytes;
-    this.#session.settings({ initialWindowSize: bytes });
+    this.#bytes = Math.min(this.#bytes, bytes);
+    this.#tell();
+  }
+
+  /** Limits the windows of streams until the next call. */
+  setShare(bytes: number): void {
+    this.#shareBytes = bytes;
+    this.#tell();
   }
 
   /** As in `CallContext`. */
@@ -74,7 +86,10 @@ export class ReceiveWindow {
   }
 
   get #isNarrow(): boolean {
-    return this.#bytes < Math.min(this.#maxBytes, this.#shortestMs * WINDOW_BYTES_PER_MS);
+    return (
+      this.#bytes <
+      Math.min(this.#maxBytes, this.#shareBytes, this.#shortestMs * WINDOW_BYTES_PER_MS)
+    );
   }
 
   get #isOpen(): boolean {
@@ -95,7 +110,18 @@ export class ReceiveWindow {
   #resize(bytes: number): void {
     this.#bytes = bytes;
     if (!this.#isOpen) return;
-    this.#session.settings({ initialWindowSize: bytes });
+    this.#tell();
     this.#session.setLocalWindowSize(bytes);
+  }
+
+  /** One change at a time: Node ends a connection with too many that are not acknowledged. */
+  #tell(): void {
+    const bytes = Math.min(this.#bytes, this.#shareBytes);
+    if (bytes === this.#toldBytes || this.#isTelling || !this.#isOpen) return;
+    [this.#toldBytes, this.#isTelling] = [bytes, true];
+    this.#session.settings({ initialWindowSize: bytes }, () => {
+      this.#isTelling = false;
+      this.#tell();
+    });
   }
 }

@@ -25,7 +25,8 @@ test.for([
     const seen = { pings: 0, stream: 0, connection: 0 };
     const session = {
       ping: (done) => done(null, samples[seen.pings++]),
-      settings: ({ initialWindowSize }) => Object.assign(seen, { stream: initialWindowSize }),
+      settings: ({ initialWindowSize }, done) =>
+        done(Object.assign(seen, { stream: initialWindowSize })),
       setLocalWindowSize: (connection) => Object.assign(seen, { connection }),
     };
     const window = new ReceiveWindow(session, 2 * MIB);
@@ -63,8 +64,8 @@ test('a connection has a small window until one of its calls is admitted', async
 });
 
 /** A stream with a round trip of 50 ms. */
-async function distant() {
-  const memory = new MemoryBudget(32 * MIB);
+async function distant(memoryMib = 14) {
+  const memory = new MemoryBudget(memoryMib * MIB);
   const { transport, listener, streams } = await openGrpc({ memory });
   const from = { host: '127.0.0.1', port: await freePort() };
   const to = { host: from.host, port: Number(listener.address.split(':')[1]) };
@@ -119,11 +120,11 @@ test('a connection that has overfilled the pool gets the usual window, and its o
   server.stream.pause();
   send(stream, 7);
   for (let count = 0; count < 8; count++) await echo(channel);
-  expect(pool.usedBytes()).toBeLessThan(MIB);
+  expect(pool.usedBytes()).toBeLessThan(3 * MIB);
 });
 
 test('a distant server may send more than the usual window ahead', async () => {
-  const { client, stream, server } = await distant();
+  const { client, stream, server } = await distant(32);
   send(server.stream, 30);
   await until('the window is wide', () => client.messages.length === 30);
   stream.pause();

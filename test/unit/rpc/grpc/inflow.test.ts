@@ -1,0 +1,68 @@
+import { once } from 'node:events';
+import http2 from 'node:http2';
+import { afterEach, expect, test, vi } from 'vitest';
+import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
+import { until } from '../../../support/cluster-processes.ts';
+import { Recorder, STREAM } from '../transport-world.ts';
+import { closeOpened, opened, openGrpc } from './grpc-world.ts';
+
+afterEach(closeOpened);
+
+const MIB = 1024 * 1024;
+
+/** A call on a connection of its own, which the test writes itself. */
+async function rawCall(address: string) {
+  const session = http2.connect(`http://${address}`);
+  opened.push({ close: async () => session.destroy() });
+  const headers = { ':method': 'POST', ':path': STREAM, 'content-type': 'application/grpc' };
+  const call = session.request(headers).on('error', () => {});
+  await once(session, 'remoteSettings');
+  return { call, windowKib: () => Math.round(session.remoteSettings.initialWindowSize / 1024) };
+}
+
+function frameOf(bytes: number): Buffer {
+  const frame = Buffer.alloc(5);
+  frame.writeUInt32BE(bytes, 1);
+  return frame;
+}
+
+test('connections share the windows, and a busy one among idle ones gets a whole one', async () => {
+  const { listener } = await openGrpc({ memory: new MemoryBudget(16 * MIB) });
+  const first = await rawCall(listener.address);
+  await until('one connection has the usual window', () => first.windowKib() === 2048);
+  const all = [first];
+  while (all.length < 16) all.push(await rawCall(listener.address));
+  await until('all have their share', () => all.every(({ windowKib }) => windowKib() === 256));
+  first.call.write(Buffer.concat([frameOf(MIB), Buffer.alloc(MIB)]));
+  await until('the busy one has more', () => first.windowKib() === 2048);
+  expect(all[1].windowKib()).toBe(256);
+  await until('it is idle again', () => first.windowKib() === 256);
+});
+
+test('many large messages at once all arrive, although few fit into the memory', async () => {
+  const memory = new MemoryBudget(8 * MIB);
+  const { connect, streams } = await openGrpc({ memory });
+  const clients = Array.from({ length: 40 }, () => new Recorder());
+  const open = clients.map((client) => connect().stream(STREAM, client));
+  await until('the streams are open', () => streams.length === 40);
+  for (const stream of [...open, ...open]) stream.send(new Uint8Array(MIB));
+  const closes = () => clients.flatMap((client) => client.closes);
+  const hasAll = ({ messages }) => messages.length === 2;
+  await until('all have arrived', () => streams.every(hasAll) || closes().length > 0);
+  expect(closes()).toEqual([]);
+  expect(memory.unreadRequests.size).toBe(0);
+});
+
+test('while memory is short, a sender that stops halfway loses its turn', async () => {
+  const memory = new MemoryBudget(4 * MIB);
+  const { listener, connect, streams } = await openGrpc({ memory });
+  memory.tryTake(2.5 * MIB);
+  const held = vi.spyOn(memory, 'tryHold');
+  const { call } = await rawCall(listener.address);
+  call.write(Buffer.concat([frameOf(MIB), Buffer.alloc(5_000)]));
+  await until('it has its turn', () => held.mock.calls.some(([bytes]) => bytes === 5_000));
+  const stream = connect().stream(STREAM, new Recorder());
+  stream.send(new Uint8Array(MIB));
+  stream.end();
+  await until('the message has arrived', () => streams[1]?.messages.length === 1);
+});

@@ -202,12 +202,16 @@ interface ChannelFields {
   };
 }
 
-/** How many streams the peer of a client takes at a time. Undefined while it is not connected. */
-export function maxStreamsOf(client: Client): number | undefined {
+/** The HTTP/2 session of a client. Undefined while it is not connected. */
+export function sessionOf(client: Client): Http2Session | undefined {
   const { internalChannel } = client.getChannel() as ChannelFields;
   const subchannel = internalChannel?.currentPicker?.subchannel?.getRealSubchannel?.();
-  return subchannel?.transport?.session?.remoteSettings?.maxConcurrentStreams;
+  return subchannel?.transport?.session;
 }
+
+/** How many streams the peer of a client takes at a time. Undefined while it is not connected. */
+export const maxStreamsOf = (client: Client): number | undefined =>
+  sessionOf(client)?.remoteSettings?.maxConcurrentStreams;
 
 /** Like `sendMessage`, on an HTTP/2 stream whose headers have left. */
 export function writeMessage(

@@ -14,6 +14,7 @@ inputs:
       - proto/varve/v1/key.proto
       - proto/varve/v1/schedule.proto
       - proto/varve/v1/transaction.proto
+      - proto/varve/v1/watch.proto
       - proto/varve/records/v1/records.proto
       - proto/varve/internal/v1/scheduler.proto
       - proto/varve/internal/v1/transaction_peer.proto

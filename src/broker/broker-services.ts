@@ -156,6 +156,8 @@ export interface BrokerServices extends BrokerDeps, BrokerSettings {
   readonly uncleanElections: UncleanElections;
   readonly topicPurges: TopicPurges;
   readonly departures: Departures;
+  /** When the controller last answered a heartbeat. Infinite on a node that sends none. */
+  controllerHeardMs(): number;
   readonly memory: MemoryBudget;
   readonly meters: BrokerMeters;
   readonly partitionMeters: PartitionMeters;
@@ -363,6 +365,7 @@ export function makeServices(
       isActive,
     }),
     departures: new Departures(clock),
+    controllerHeardMs: life.controllerHeardMs,
     refusals: new RefusalLog(clock, deps.logger),
   };
 }

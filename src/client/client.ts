@@ -46,6 +46,7 @@ import { Table } from './keys/table.ts';
 import { milliseconds, onlyKnown, UnknownOptions } from './options.ts';
 import type { ProducerDeps } from './producer/outbox.ts';
 import { Producer } from './producer/producer.ts';
+import { ProducerHosts } from './producer/producer-hosts.ts';
 import type { ProducerLimits } from './producer/producer-options.ts';
 import { Queue } from './queue/queue.ts';
 import { type AnyDatabaseOptions, DatabaseProjection } from './replay/database-projection.ts';
@@ -92,6 +93,8 @@ class Client implements api.Client {
   readonly #admin: Admin;
   readonly #yielder: EventLoopYielder;
   readonly #unknown: UnknownOptions;
+  readonly #producerHosts: ProducerHosts;
+  /** Without the producers that rest, so that the application can drop those. */
   readonly #open = new Set<Closable>();
   #keys: KeyClient | undefined;
   #replies: Producer | undefined;
@@ -123,6 +126,7 @@ class Client implements api.Client {
     this.#logger = deps.logger;
     this.#yielder = new EventLoopYielder(env);
     this.#unknown = new UnknownOptions(deps.logger);
+    this.#producerHosts = new ProducerHosts(env.clock, deps.logger);
     this.#leaders = new LeaderCalls(env, deps.channels, deps.metadata);
     this.#admin = createAdmin(
       new AdminCalls(
@@ -146,11 +150,19 @@ class Client implements api.Client {
   producer<K extends Serialization, V extends Serialization>(
     options: ProducerOptions<K, V> | TransactionalProducerOptions<K, V> = {},
   ): Producer<K, V> | TransactionalProducer<K, V> {
-    return this.#track<Producer<K, V> | TransactionalProducer<K, V>>((onClosed) =>
-      isTransactional(options)
-        ? new TransactionalProducer(options, this.#env, this.#producerDeps(onClosed))
-        : new Producer(options, this.#env, this.#producerDeps(onClosed)),
-    );
+    if (isTransactional(options))
+      return this.#track(
+        (onClosed) => new TransactionalProducer(options, this.#env, this.#producerDeps(onClosed)),
+      );
+    if (this.#isClosed) throw closedError('client');
+    const hold = (): void => {
+      if (this.#isClosed) throw closedError('producer');
+      this.#open.add(producer);
+    };
+    const drop = (): void => void this.#open.delete(producer);
+    const deps = { ...this.#producerDeps(drop), host: this.#producerHosts.add(hold, drop) };
+    const producer: Producer<K, V> = new Producer(options, this.#env, deps);
+    return producer;
   }
 
   pipeline<

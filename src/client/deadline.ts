@@ -1,25 +1,7 @@
 import type { Timer, Timers } from '../env/ports.ts';
+import { unwatchAbort, watchAbort } from './abort-watch.ts';
 import { VarveError } from './errors.ts';
 import { Slots } from './slots.ts';
-
-/**
- * The calls of a signal share one listener: adding a listener takes time in proportion to their
- * number.
- */
-const callsBySignal = new WeakMap<AbortSignal, Set<Deadline>>();
-
-function callsOf(signal: AbortSignal): Set<Deadline> {
-  const known = callsBySignal.get(signal);
-  if (known !== undefined) return known;
-  const calls = new Set<Deadline>();
-  callsBySignal.set(signal, calls);
-  signal.addEventListener('abort', endCalls, { once: true });
-  return calls;
-}
-
-function endCalls(this: AbortSignal): void {
-  for (const call of callsBySignal.get(this) ?? []) call.end(this.reason);
-}
 
 /**
  * Ends the waits of one call at its time limit, at its signal, or when the client closes. It is
@@ -29,6 +11,8 @@ function endCalls(this: AbortSignal): void {
 export class Deadline {
   /** Why the last attempt has failed. A timeout reports it. */
   lastError: VarveError | undefined;
+  /** Has the last error instead, if it retries for several calls. */
+  waitsFor: { readonly lastError: VarveError | undefined } | undefined;
   /** What a timeout says if no attempt has failed. */
   advice: string | undefined;
   readonly #timers: Timers;
@@ -42,13 +26,12 @@ export class Deadline {
     this.#timers = timers;
     this.#signal = signal;
     this.#timer = timers.after(timeoutMs, () => {
-      const cause = this.lastError;
+      const cause = (this.waitsFor ?? this).lastError;
       const why = cause === undefined ? this.advice : `the last error was: ${cause.message}`;
       const message = `${subject} has not succeeded within ${timeoutMs} ms${why ? `; ${why}` : ''}`;
       this.end(new VarveError('REQUEST_TIMED_OUT', message, { cause, retriable: true }));
     });
-    if (signal?.aborted) this.end(signal.reason);
-    else if (signal !== undefined) callsOf(signal).add(this);
+    if (signal !== undefined) watchAbort(signal, this);
   }
 
   /** Why the call has ended. */
@@ -95,11 +78,6 @@ export class Deadline {
 
   dispose(): void {
     this.#timer.cancel();
-    const signal = this.#signal;
-    if (signal === undefined) return;
-    const calls = callsBySignal.get(signal);
-    if (!calls?.delete(this) || calls.size > 0) return;
-    callsBySignal.delete(signal);
-    signal.removeEventListener('abort', endCalls);
+    if (this.#signal !== undefined) unwatchAbort(this.#signal, this);
   }
 }

@@ -1,5 +1,7 @@
 import type { TopicMetadata } from '../client/cluster/cluster-metadata.ts';
 import type { Deadline } from '../client/deadline.ts';
+import { VarveError } from '../client/errors.ts';
+import { AppendList } from '../client/keys/append-list.ts';
 import {
   DeduplicatedRecord,
   NO_PARTITION,
@@ -11,7 +13,7 @@ import type {
   SendRequest,
 } from '../rpc/generated/varve/records/v1/records.ts';
 import { type Call, writeLimits } from './call.ts';
-import { checkRecordCount, MAX_BATCHES } from './send-plan.ts';
+import { checkRecordCount } from './send-plan.ts';
 import { invalid } from './statuses.ts';
 
 export const hasDeduplicationIds = ({ records }: SendRequest): boolean =>
@@ -28,33 +30,42 @@ export async function sendDeduplicated(
     throw invalid('deduplication ids already make a request safe to repeat; leave its id out');
   checkRecordCount(request.records);
   const records = request.records.map((each) => checked(each, keys.deps.limits.maxBatchBytes));
-  const byKey = Map.groupBy(records.keys(), (at) =>
-    Buffer.from(records[at]!.key).toString('latin1'),
-  );
-  if (byKey.values().some(({ length }) => length > MAX_BATCHES))
-    throw invalid(
-      `send at most ${MAX_BATCHES} records of one key with deduplication ids at a time`,
-    );
-  const positions = new Array<Position>(records.length);
+  const byKey = Map.groupBy(records, ({ keyName }) => keyName);
+  const lists: AppendList[] = [];
+  const positions = new Map<DeduplicatedRecord, Position>();
   // A key stops at its first error, so a repeat of the request keeps its order.
-  const storeKey = async (indexes: readonly number[], deadline: Deadline): Promise<void> => {
-    for (const at of indexes) {
-      const { partition, offset, duplicate } = await records[at]!.send(
-        keys.router,
-        topic,
-        deadline,
+  const storeKey = (ofKey: readonly DeduplicatedRecord[], deadline: Deadline): Promise<void> =>
+    new Promise((resolve, reject) => {
+      const partition = ofKey[0]!.partitionIn(topic);
+      lists[partition] ??= new AppendList({ ...keys.deps, router: keys.router });
+      const list = lists[partition];
+      const stop = (error: unknown): void => {
+        for (const each of listed) list.withdraw(each);
+        reject(error);
+      };
+      let left = ofKey.length;
+      const listed = ofKey.map((record) =>
+        list.add(
+          record.appendable(() => topic),
+          (outcome) => {
+            if (outcome instanceof VarveError) return stop(record.errorOf(outcome, false, topic));
+            const { endOffset, duplicate } = outcome;
+            positions.set(record, { partition, offset: endOffset - 1, duplicate });
+            if (--left === 0) resolve();
+          },
+        ),
       );
-      positions[at] = { partition, offset, duplicate };
-    }
-  };
+      deadline.waitsFor = list;
+      deadline.watch(stop);
+    });
   const outcomes = await keys.run(
     'write',
     `a send to ${topic.name}`,
     writeLimits(call),
-    (deadline) => Promise.allSettled(byKey.values().map((indexes) => storeKey(indexes, deadline))),
+    (deadline) => Promise.allSettled(byKey.values().map((ofKey) => storeKey(ofKey, deadline))),
   );
   for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
-  return positions;
+  return records.map((record) => positions.get(record)!);
 }
 
 function checked(record: NewRecord, maxBytes: number): DeduplicatedRecord {

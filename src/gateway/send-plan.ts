@@ -58,7 +58,7 @@ const MAX_DELAYED_PARTS = 4_000;
  * The most batches for one partition. They are stored one after the other, all within the time of
  * one call.
  */
-export const MAX_BATCHES = 100;
+const MAX_BATCHES = 100;
 
 /** Checks the records, and turns them into the batches that each attempt sends alike. Pure. */
 export function planSend({ topic, records }: messages.SendRequest, terms: SendTerms): SendPlan {

@@ -7,8 +7,7 @@ import {
   type KeyResult,
   type StreamKind,
 } from '../client/keys/key-stream.ts';
-import { noPartition } from '../client/producer/admission.ts';
-import { StickyPartitioner } from '../client/producer/partitioner.ts';
+import { noPartition, StickyPartitioner } from '../client/producer/partitioner.ts';
 import { crc32c } from '../codec/crc32c.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { FINGERPRINT_LEVEL } from '../model/features.ts';

@@ -2,7 +2,7 @@ import type { StartPosition } from '../client/api/consumer.ts';
 import type { TopicMetadata } from '../client/cluster/cluster-metadata.ts';
 import { VarveError } from '../client/errors.ts';
 import { isTransient } from '../client/keys/keyed-topic.ts';
-import { noPartition } from '../client/producer/admission.ts';
+import { noPartition } from '../client/producer/partitioner.ts';
 import type { Timer } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';

@@ -8,7 +8,13 @@ import { keyMethods } from '../rpc/api/key-service.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
 import { workMethod } from '../rpc/api/queue-service.ts';
 import { listSchedulesMethod, scheduleMethod } from '../rpc/api/schedule-service.ts';
-import { backupMethods, copyMethods, groupMethods, jobMethods } from '../rpc/api/services.ts';
+import {
+  backupMethods,
+  copyMethods,
+  groupMethods,
+  jobMethods,
+  watchMethods,
+} from '../rpc/api/services.ts';
 import { callerOf, peerOf } from '../rpc/callers.ts';
 import { CALLER_GONE, errorOfRpcStatus } from '../rpc/error-message.ts';
 import {
@@ -27,6 +33,7 @@ import type { GrpcConfig } from './grpc-config.ts';
 import { ItemStream } from './item-stream.ts';
 import { appendService, readService } from './key-services.ts';
 import { LoginGate } from './login-gate.ts';
+import { MetadataWatches } from './metadata-watches.ts';
 import { ProduceStream } from './produce-stream.ts';
 import { payloadBytes, throttleCall } from './throttle.ts';
 import { transactionCalls } from './transaction-handlers.ts';
@@ -119,6 +126,10 @@ export class GrpcApi {
     this.#serve(
       workMethod,
       (stream, caller, _, isRelayed) => new WorkStream(env, broker, caller, stream, isRelayed),
+    );
+    const watches = new MetadataWatches(env.timers);
+    this.#serve(watchMethods.watchMetadata, (stream, caller) =>
+      watches.open(stream, broker.as(caller)),
     );
     this.#serve(
       groupMethods.join,

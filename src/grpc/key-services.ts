@@ -1,4 +1,5 @@
 import type { UseCases } from '../broker/broker-api.ts';
+import { type AppendTurn, turnsOf } from '../broker/keys/append-turn.ts';
 import { sizeOf } from '../broker/keys/record-cache.ts';
 import { Errors } from '../model/errors.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
@@ -32,46 +33,59 @@ const bytesOfKeys = (keys: readonly KeyVersion[]): number =>
 const CONFLICT = toErrorMessage(Errors.VERSION_CONFLICT);
 const WITHDRAWN = toErrorMessage(Errors.REQUEST_TIMED_OUT, 'the client has withdrawn the read');
 
-/** `varve.v1.KeyService.Append`. */
-export const appendService = (
+/** `varve.v1.KeyService.Append`, for one stream. */
+export function appendService(
   broker: UseCases,
-): ItemService<AppendRequest, KeyAppend, KeyAppended, AppendResponse> => ({
-  name: 'Append',
-  concurrency: Number.POSITIVE_INFINITY,
-  written: ({ records }) => payloadBytes(records),
-  itemsOf: ({ appends }) => appends,
-  bytesOf: ({ records, conditions }) => bytesOfRecords(records) + bytesOfKeys(conditions),
-  async run(append) {
-    const { correlationId } = append;
-    // Hot path: a spread would copy the fields one by one.
-    const { versions, conflicts, duplicate, endOffset, timestampMs, erasedJobs } =
-      await broker.appendToKeys(append);
-    const error = conflicts.length > 0 ? CONFLICT : undefined;
-    return {
-      correlationId,
-      error,
-      versions,
-      conflicts,
-      duplicate,
-      endOffset,
-      timestampMs,
-      erasedJobs,
-    };
-  },
-  refused: ({ correlationId }, { error, message }) => ({
-    correlationId,
-    error: toErrorMessage(error, message),
-    versions: [],
-    conflicts: [],
-    duplicate: false,
-    endOffset: 0,
-  }),
-  sizeOf: ({ versions, conflicts, erasedJobs }) =>
-    ITEM_BYTES * (1 + (erasedJobs?.queues.length ?? 0)) +
-    bytesOfKeys(versions) +
-    bytesOfKeys(conflicts),
-  responseOf: (appends) => ({ appends }),
-});
+): ItemService<AppendRequest, KeyAppend, KeyAppended, AppendResponse> {
+  /** Appends begin in the order of their request, so none waits for one that has not begun. */
+  const turns = new WeakMap<KeyAppend, AppendTurn>();
+  return {
+    name: 'Append',
+    concurrency: Number.POSITIVE_INFINITY,
+    written: ({ records }) => payloadBytes(records),
+    itemsOf({ appends }) {
+      for (const [append, turn] of turnsOf(appends)) turns.set(append, turn);
+      return appends;
+    },
+    bytesOf: ({ records, conditions }) => bytesOfRecords(records) + bytesOfKeys(conditions),
+    async run(append) {
+      const { correlationId } = append;
+      const turn = turns.get(append);
+      if (turn !== undefined) await turn.begin();
+      // Hot path: a spread would copy the fields one by one.
+      const { versions, conflicts, duplicate, endOffset, timestampMs, erasedJobs } =
+        await broker.appendToKeys(append, turn);
+      const error = conflicts.length > 0 ? CONFLICT : undefined;
+      turn?.end(error === undefined);
+      return {
+        correlationId,
+        error,
+        versions,
+        conflicts,
+        duplicate,
+        endOffset,
+        timestampMs,
+        erasedJobs,
+      };
+    },
+    refused(append, { error, message }) {
+      turns.get(append)?.end(false);
+      return {
+        correlationId: append.correlationId,
+        error: toErrorMessage(error, message),
+        versions: [],
+        conflicts: [],
+        duplicate: false,
+        endOffset: 0,
+      };
+    },
+    sizeOf: ({ versions, conflicts, erasedJobs }) =>
+      ITEM_BYTES * (1 + (erasedJobs?.queues.length ?? 0)) +
+      bytesOfKeys(versions) +
+      bytesOfKeys(conflicts),
+    responseOf: (appends) => ({ appends, keepsOrder: true }),
+  };
+}
 
 /** `varve.v1.KeyService.ReadKey`, for one stream. */
 export function readService(

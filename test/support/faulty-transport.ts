@@ -71,6 +71,10 @@ export class FaultyTransport implements Transport {
   fetchLatencyMs = 0;
   /** False hides the windows of a fetch from the broker, as if it were older than 0.5.0. */
   hasFetchWindows = true;
+  /** False hides that a broker keeps appends in order, as if it were older than 0.5.0. */
+  hasOrderedAppends = true;
+  /** False refuses `WatchMetadata`, as brokers before 0.5.0 do. */
+  hasMetadataWatch = true;
   /** The credit that a producer begins with, in place of the broker's. */
   produceCreditBytes: number | undefined;
   readonly produced: ProduceRequest[] = [];
@@ -110,9 +114,13 @@ export class FaultyTransport implements Transport {
         return await this.aroundCall(method, () => channel.unary(path, request, callOptions));
       },
       stream: (path, events, routing) =>
-        this.#open((own) => channel.stream(path, own, routing), nodeId, path, events),
+        this.#open((own) => channel.stream(this.#served(path), own, routing), nodeId, path, events),
       close: () => channel.close(),
     };
+  }
+
+  #served(path: string): string {
+    return this.hasMetadataWatch ? path : path.replace('WatchMetadata', 'Unknown');
   }
 
   #open(
@@ -184,6 +192,8 @@ export class FaultyTransport implements Transport {
     return {
       toBroker: (message) => {
         const { appends } = request.decode(new Uint8Array(message));
+        if (!this.hasOrderedAppends && appends.some(({ after }) => after !== undefined))
+          throw new Error('an older broker would ignore `after`');
         const action = this.onAppend({ appends });
         dropsResponse ||= action === 'drop after';
         if (action === 'drop before') stream.fail(BROKEN);
@@ -199,7 +209,11 @@ export class FaultyTransport implements Transport {
           this.#timers.after(1, () => toClient(response.encode({ appends: refusals })));
         } else if (action !== 'ignore') toBroker(message);
       },
-      toClient: (message) => (dropsResponse ? stream.fail(BROKEN) : toClient(message)),
+      toClient: (message) => {
+        if (dropsResponse) stream.fail(BROKEN);
+        else if (this.hasOrderedAppends) toClient(message);
+        else toClient(response.encode({ appends: response.decode(message).appends }));
+      },
     };
   }
 

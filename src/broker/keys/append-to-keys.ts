@@ -10,6 +10,7 @@ import type { KeyAppend, KeyAppended, KeyRecord } from '../../rpc/generated/varv
 import type { MemoryBudget } from '../limits/memory-budget.ts';
 import type { PartitionMeters } from '../monitoring/partition-meters.ts';
 import { ITEM_OVERHEAD_BYTES } from '../produce/produce.ts';
+import type { AppendTurn } from './append-turn.ts';
 import { checkDeduplicated, findOriginal } from './deduplication.ts';
 import { idBytes, type KeyDeps, KeyedPartition } from './keyed-partition.ts';
 import { byKey, type PlacedRecord, readAppend, versionsOf } from './stored-records.ts';
@@ -45,6 +46,7 @@ export async function appendToKeys(
   deps: AppendDeps,
   append: KeyAppend,
   guard?: AppendGuard,
+  turn?: AppendTurn,
 ): Promise<AppendResult> {
   const { records, conditions } = append;
   checkAppend(append);
@@ -103,7 +105,9 @@ export async function appendToKeys(
         await checking;
         continue;
       }
+      turn?.check(keyed.partition.leader);
       const { baseOffset, lastOffset, logAppendTimeMs } = store(deps, keyed, batch, records.length);
+      turn?.end(true);
       await keyed.committed(lastOffset);
       const timestampMs = logAppendTimeMs < 0 ? nowMs : logAppendTimeMs;
       return resultOf(keyed, placedAt(baseOffset, records), false, timestampMs);

@@ -9,6 +9,7 @@ import {
   activeStandby,
   type BrokerImage,
   canUndelete,
+  isActive,
   sortedBrokers,
 } from '../../metadata/image.ts';
 import type { Standby } from '../../metadata/standby.ts';
@@ -58,6 +59,8 @@ export interface ClusterView {
 
 export interface ClusterUseCases {
   describeCluster(): ClusterView;
+  /** Undefined while this broker may miss changes. */
+  metadataPosition(): number | undefined;
   describeLogDirs(): Promise<LogDirDescription[]>;
   describeReplicas(topic: string, partition: number): ReplicasResponse;
   electLeaders(request: ElectionRequest): Promise<readonly ElectedLeader[]>;
@@ -82,6 +85,9 @@ export interface ClusterUseCases {
   transferLeadership(nodeId: NodeId): Promise<void>;
 }
 
+/** After these, the broker may be cut off from the controller. */
+const MISSED_HEARTBEATS = 3;
+
 const describe = () => [onCluster('Describe')];
 const alter = () => [onCluster('Alter')];
 const ofNode = { needs: alter, changes: (nodeId: NodeId) => [{ nodeId }] };
@@ -101,6 +107,15 @@ export const clusterUseCases: UseCaseTable<ClusterUseCases> = {
       position: image.position,
       standby: activeStandby(image),
     }),
+  },
+  metadataPosition: {
+    isSync: true,
+    needs: () => [],
+    run({ replicas: { image }, nodeId, clock, config, controllerHeardMs }) {
+      const silentMs = clock.monotonicMs() - controllerHeardMs();
+      const isInContact = silentMs < MISSED_HEARTBEATS * config.heartbeatIntervalMs;
+      return isInContact && isActive(image.brokers.get(nodeId)) ? image.position : undefined;
+    },
   },
   describeLogDirs: { needs: describe, run: ({ logs }) => describeLogDirs(logs) },
   describeReplicas: {

@@ -2,6 +2,7 @@ import { ApiError, Errors } from '../../model/errors.ts';
 import type { KeyAppend, KeyRead } from '../../rpc/generated/varve/v1/key.ts';
 import { JobGuard } from '../erasures/job-guard.ts';
 import { type AppendResult, appendToKeys } from '../keys/append-to-keys.ts';
+import type { AppendTurn } from '../keys/append-turn.ts';
 import { erasureOfRecords } from '../keys/erasure.ts';
 import type { KeyWait } from '../keys/key-waits.ts';
 import { type ReadResult, readKey } from '../keys/read-key.ts';
@@ -11,7 +12,7 @@ import type { Context, UseCaseTable } from './use-case.ts';
 
 /** The use cases of topics with a key index. `key.proto` documents their fields. */
 export interface KeyUseCases {
-  appendToKeys(append: KeyAppend): Promise<AppendResult>;
+  appendToKeys(append: KeyAppend, turn?: AppendTurn): Promise<AppendResult>;
   readKey(read: KeyRead): Promise<ReadResult>;
   waitForKey(read: KeyRead): KeyWait;
 }
@@ -19,12 +20,16 @@ export interface KeyUseCases {
 const outcomeOf = ({ conflicts }: AppendResult) =>
   conflicts.length > 0 ? Errors.VERSION_CONFLICT : Errors.NONE;
 
-async function eraseKey(context: Context, append: KeyAppend): Promise<AppendResult> {
+async function eraseKey(
+  context: Context,
+  append: KeyAppend,
+  turn?: AppendTurn,
+): Promise<AppendResult> {
   const { access, caller } = context;
   const guard = new JobGuard(context, append, (queue) =>
     access.shows(caller, onGroup('Describe', queue)),
   );
-  const result = await appendToKeys(context, append, guard);
+  const result = await appendToKeys(context, append, guard, turn);
   return result.conflicts.length > 0 ? result : { ...result, erasedJobs: { queues: guard.report } };
 }
 
@@ -35,7 +40,7 @@ export const keyUseCases: UseCaseTable<KeyUseCases> = {
       onTopic('Write', topic),
       ...(conditions.length > 0 ? [onTopic('Read', topic)] : []),
     ],
-    async run(context, append) {
+    async run(context, append, turn) {
       const erasure = erasureOfRecords(append.records);
       // In a table or an ordinary topic such a record is a plain tombstone.
       const kind =
@@ -47,7 +52,10 @@ export const keyUseCases: UseCaseTable<KeyUseCases> = {
           Errors.INVALID_REQUEST,
           'if_finished needs an append whose only record is an erase marker',
         );
-      const write = () => (isOneMarker ? eraseKey(context, append) : appendToKeys(context, append));
+      const write = () =>
+        isOneMarker
+          ? eraseKey(context, append, turn)
+          : appendToKeys(context, append, undefined, turn);
       const result = await (erases
         ? new Erasing(context).run(append, erasure, write, outcomeOf)
         : write());

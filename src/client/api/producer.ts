@@ -52,11 +52,14 @@ export interface ProducerOptions<
    * swap.
    */
   readonly idempotent?: boolean;
-  /** After this time a record is given up, in ms; 120,000 by default. */
+  /** This long after its call a record is given up, in ms; 120,000 by default. */
   readonly deliveryTimeoutMs?: number;
   /** How long a broker may take for one request, in ms; the client's by default. */
   readonly requestTimeoutMs?: number;
-  /** Bytes of records that are not yet stored above which `send` waits; 32 MiB by default. */
+  /**
+   * Bytes of records that are not yet stored above which `send` waits; 32 MiB by default. Partitions
+   * that hold little of that may use a quarter more.
+   */
   readonly bufferBytes?: number;
   /** Unanswered requests to one broker; 5 by default, and at most that if idempotent. */
   readonly maxInFlight?: number;

@@ -12,6 +12,7 @@ import { BrokerHealth } from './broker-health.ts';
 import { BrokerRoutes, type BrokerRoutesSettings, type HostNode } from './broker-routes.ts';
 import type { LoginTransport } from './client-login.ts';
 import { FenceWatch, REQUEST_WATCH_MS, type Watcher } from './fence-watch.ts';
+import { MetadataWatch } from './metadata-watch.ts';
 
 export interface BrokerCallOptions {
   /** Called when an attempt that a broker may have got is repeated or given up. */
@@ -53,6 +54,7 @@ export class BrokerChannels {
   readonly #env: ClientEnv;
   readonly #transport: LoginTransport;
   readonly #routes: BrokerRoutes;
+  readonly #metadataWatch: MetadataWatch;
   /** The node that was last known at each address. */
   readonly #nodeAt = new Map<string, number>();
   readonly #respondedAtMs = new Map<string, number>();
@@ -69,8 +71,14 @@ export class BrokerChannels {
     this.#transport = transport;
     this.#routes = new BrokerRoutes(settings, env.clock, transport);
     this.health = new BrokerHealth(settings.bootstrap, this.#routes, env.random);
+    this.#metadataWatch = new MetadataWatch({
+      env,
+      nodeIds: () => this.nodeIds,
+      channelOf: (nodeId) => this.channelOf(nodeId),
+    });
     this.fenceWatch = new FenceWatch({
       timers: env.timers,
+      metadataVersion: () => this.metadataVersion(),
       host: settings.host,
       nodeIds: () => this.nodeIds,
       fencedAt: (witness) => this.#fencedAt(witness).catch(() => []),
@@ -79,6 +87,14 @@ export class BrokerChannels {
 
   get host(): HostNode | undefined {
     return this.#settings.host;
+  }
+
+  /**
+   * Stays the same while the cluster's metadata does, and is undefined if that is not known. For
+   * pollers, which call it each second.
+   */
+  metadataVersion(): object | number | undefined {
+    return this.host?.image() ?? this.#metadataWatch.position();
   }
 
   /** Stores the addresses of the cluster's brokers. */
@@ -237,6 +253,7 @@ export class BrokerChannels {
 
   async close(): Promise<void> {
     this.#closed = true;
+    this.#metadataWatch.close();
     this.#transport.close?.();
     await this.#routes.close();
   }

@@ -88,6 +88,13 @@ export class ClusterMetadata {
     return this.#topics.get(name);
   }
 
+  /** The topic, unless it is due for a refresh. */
+  freshTopic(name: string): TopicMetadata | undefined {
+    const known = this.#topics.get(name);
+    const oldestMs = this.#env.clock.monotonicMs() - this.#settings.maxAgeMs;
+    return known !== undefined && known.askedMs > oldestMs ? known : undefined;
+  }
+
   /** Why a topic is not known, or can no longer be found. */
   errorOf(name: string): VarveError | undefined {
     const error = this.#errors.get(name);

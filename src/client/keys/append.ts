@@ -7,9 +7,9 @@ import type { Expected, Version, WriteOptions, Written } from '../api/keys.ts';
 import { levelError, metadataLevel } from '../cluster/metadata-level.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
-import { isPromise } from '../is-promise.ts';
+import { handled, isPromise } from '../is-promise.ts';
 import { text } from '../options.ts';
-import { headersOf } from '../producer/outbox.ts';
+import { headersOf } from '../producer/record-encoder.ts';
 import {
   type EncodedEvents,
   type Key,
@@ -44,6 +44,11 @@ export interface AppendOutcome {
   readonly erasedJobs: KeyAppended['erasedJobs'];
 }
 
+/** The wrapper lets the keys be freed before the response has come. */
+interface Begun {
+  readonly response: KeyAppended | Promise<KeyAppended>;
+}
+
 export const writeNames = { id: true, headers: true, signal: true, timeoutMs: true } as const;
 
 export const eventNames: typeof writeNames & { readonly eventHeaders: true } = {
@@ -65,6 +70,8 @@ export class Append {
   readonly #bytes: number;
   readonly #id: string;
   readonly #hasGivenId: boolean;
+  #partition = 0;
+  #call: { readonly isInDoubt: boolean } | undefined;
 
   // Hot path: called for each append.
   constructor(topic: KeyedTopic, changes: readonly Change[], options: WriteOptions) {
@@ -125,64 +132,84 @@ export class Append {
     options: WriteOptions,
     deadline: Deadline,
   ): Promise<AppendOutcome> {
-    try {
-      return await topic.client.appendMutex.run(namesOf(pending), deadline, async () => {
-        const changes: Change[] = [];
-        for (const change of pending)
-          changes.push({ ...change, values: await serialized(change.values, deadline) });
-        return await new Append(topic, changes, options).#send([], deadline);
-      });
-    } catch (error) {
-      throw notStored(error);
-    }
+    let append: Append | undefined;
+    const begun = topic.client.appendMutex.run(namesOf(pending), deadline, async () => {
+      const changes: Change[] = [];
+      for (const change of pending)
+        changes.push({ ...change, values: await serialized(change.values, deadline) });
+      append = new Append(topic, changes, options);
+      return await append.#begin(deadline, true);
+    });
+    await begun.catch((error: unknown) => {
+      if (append === undefined) throw notStored(error);
+    });
+    return await append!.#finish(begun);
   }
 
   /** Waits for the earlier appends of its keys, so that a repeat cannot change their order. */
   send(deadline: Deadline): Promise<AppendOutcome> {
-    return this.#send(namesOf(this.#changes), deadline);
+    const { appendMutex } = this.#topic.client;
+    const names = namesOf(this.#changes);
+    const isBusy = appendMutex.isHeld(names[0]!);
+    return this.#finish(appendMutex.run(names, deadline, () => this.#begin(deadline, isBusy)));
   }
 
-  /** @param names the keys that the caller does not hold yet */
-  async #send(names: readonly string[], deadline: Deadline): Promise<AppendOutcome> {
+  /**
+   * The part for which the caller holds the keys. Usually that is all, up to the response. But the
+   * unconditional appends of a busy key only join its list, and so share their round trips.
+   */
+  async #begin(deadline: Deadline, isBusy: boolean): Promise<Begun> {
     const topic = this.#topic;
-    let call: { readonly isInDoubt: boolean } | undefined;
-    let partition = 0;
+    const { client } = topic;
+    const { topicId, partitionCount } = topic.opened ?? (await topic.open(deadline));
+    this.#partition = this.#partitionOf(partitionCount);
+    const { key, expected, values, ifFinished = false } = this.#changes[0]!;
+    if (ifFinished) await requireJobCheck(topic, deadline);
+    const item = {
+      correlationId: 0,
+      topic: topic.name,
+      topicId,
+      partition: this.#partition,
+      id: this.#id,
+      records: this.#records,
+      conditions: this.#changes
+        .filter(({ expected }) => expected !== 'any')
+        .map(({ key, expected }) => ({
+          key: key.bytes,
+          version: typeof expected === 'number' ? expected : undefined,
+        })),
+      timeoutMs: BROKER_TIMEOUT_MS,
+      ifFinished,
+    };
+    const bytes = this.#bytes;
+    const call = { item, bytes, isInDoubt: false };
+    this.#call = call;
+    const mayJoin = this.#changes.length === 1 && expected === 'any' && !values.includes(undefined);
+    if (mayJoin && (isBusy || client.appendLists.has(key.name))) {
+      const listed = { keyName: key.name, bytes, item: () => item };
+      return { response: handled(client.listOf(key.name).send(listed, call, deadline)) };
+    }
+    for (const { key } of this.#changes) {
+      const list = client.appendLists.get(key.name);
+      if (list !== undefined) await deadline.race(list.emptied());
+    }
+    return { response: await client.router.call(APPENDS, call, deadline) };
+  }
+
+  async #finish(begun: Promise<Begun>): Promise<AppendOutcome> {
+    const topic = this.#topic;
     let response: KeyAppended;
     try {
-      response = await topic.client.appendMutex.run(names, deadline, async () => {
-        const { topicId, partitionCount } = topic.opened ?? (await topic.open(deadline));
-        partition = this.#partitionOf(partitionCount);
-        const { ifFinished = false } = this.#changes[0]!;
-        if (ifFinished) await requireJobCheck(topic, deadline);
-        const item = {
-          correlationId: 0,
-          topic: topic.name,
-          topicId,
-          partition,
-          id: this.#id,
-          records: this.#records,
-          conditions: this.#changes
-            .filter(({ expected }) => expected !== 'any')
-            .map(({ key, expected }) => ({
-              key: key.bytes,
-              version: typeof expected === 'number' ? expected : undefined,
-            })),
-          timeoutMs: BROKER_TIMEOUT_MS,
-          ifFinished,
-        };
-        const sent = { item, bytes: this.#bytes, isInDoubt: false };
-        call = sent;
-        return await topic.client.router.call(APPENDS, sent, deadline);
-      });
+      response = await (await begun).response;
     } catch (error) {
-      throw this.#failure(error, call?.isInDoubt ?? false);
+      throw this.#failure(error, this.#call?.isInDoubt ?? false);
     }
     if (response.error !== undefined) throw this.#conflict(response);
     const duplicate = response.duplicate && this.#hasGivenId;
     return {
       written: {
         topic: topic.name,
-        partition,
+        partition: this.#partition,
         offset: response.endOffset - 1,
         id: this.#id,
         duplicate,

@@ -11,6 +11,7 @@ import { milliseconds } from '../options.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
 import { Slots } from '../slots.ts';
 import { readBackWarnings } from '../warnings.ts';
+import { AppendList } from './append-list.ts';
 import { KeyRouter } from './key-router.ts';
 import { KeyedMutex } from './keyed-mutex.ts';
 
@@ -43,6 +44,8 @@ export class KeyClient {
   readonly commandMutex: KeyedMutex = new KeyedMutex();
   /** The `apply` whose states are the snapshots of a topic, name and schema. */
   readonly snapshotUsers: Map<string, unknown> = new Map();
+  /** By key name. A list is here while it has appends. */
+  readonly appendLists: Map<string, AppendList> = new Map();
   readonly #running = { read: new Slots<Deadline>(), write: new Slots<Deadline>() };
   readonly #written = Promise.withResolvers<void>();
   /** The commands and erasures that run. */
@@ -62,6 +65,17 @@ export class KeyClient {
 
   get isClosed(): boolean {
     return this.#isClosed;
+  }
+
+  /** The caller must add an append to it at once. */
+  listOf(keyName: string): AppendList {
+    const known = this.appendLists.get(keyName);
+    if (known !== undefined) return known;
+    const list = new AppendList({ ...this.deps, router: this.router }, () =>
+      this.appendLists.delete(keyName),
+    );
+    this.appendLists.set(keyName, list);
+    return list;
   }
 
   /** An id that no other write has. Random bytes for each write would take a tenth of its time. */

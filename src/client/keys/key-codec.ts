@@ -5,7 +5,7 @@ import type { Serialization } from '../api/serialization.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import type { ReadBack } from '../json-encoders.ts';
-import { headersOf } from '../producer/outbox.ts';
+import { headersOf } from '../producer/record-encoder.ts';
 import {
   causeOf,
   type Decoder,

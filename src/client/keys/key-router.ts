@@ -1,3 +1,4 @@
+import type { Timer } from '../../env/ports.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
@@ -9,6 +10,7 @@ import { errorOfMessage, VarveError } from '../errors.ts';
 import { mayHaveStored } from '../producer/produce-reactions.ts';
 import { Retry } from '../retry.ts';
 import {
+  type Attempt,
   type KeyCall,
   type KeyItem,
   type KeyResult,
@@ -56,7 +58,7 @@ export class KeyRouter {
     const { item } = call;
     for (let retry: Retry | undefined; ; ) {
       deadline.check();
-      const stream = this.#streamFor(kind, item);
+      const stream = this.streamFor(kind, item);
       const outcome =
         stream instanceof KeyStream ? await attemptOn(stream, call, deadline) : stream;
       if (!(outcome instanceof VarveError)) {
@@ -64,13 +66,10 @@ export class KeyRouter {
         return outcome as Response;
       }
       retry ??= new Retry(this.#env);
-      if (retry.staysUnknown(isGone(outcome)) || !(outcome.retriable || isGone(outcome)))
-        throw outcome;
+      if (isFinal(outcome, retry)) throw outcome;
       deadline.lastError = outcome;
-      const asked = stream instanceof KeyStream ? stream.nodeId : undefined;
-      if (asked === undefined) this.#metadata.rotateBroker();
-      const refreshed = this.#metadata.refresh(item.topic, asked);
-      await this.#backOff(retry.next(), refreshed, item, asked, deadline);
+      const { over, timer } = this.backOff(retry.next(), item, stream);
+      await deadline.race(over).finally(() => timer.cancel());
     }
   }
 
@@ -80,21 +79,26 @@ export class KeyRouter {
     for (const stream of this.#streams.splice(0)) stream.abandon('the client is closed');
   }
 
-  /** Ends early if the metadata names another leader. */
-  async #backOff(
+  /**
+   * The pause after a failed attempt. It ends early if the metadata names another leader.
+   *
+   * @param tried the result of `streamFor`
+   */
+  backOff(
     ms: number,
-    refreshed: Promise<void>,
     item: KeyItem,
-    asked: number | undefined,
-    deadline: Deadline,
-  ): Promise<void> {
+    tried: KeyStream | VarveError,
+  ): { readonly over: Promise<void>; readonly timer: Timer } {
+    const asked = tried instanceof KeyStream ? tried.nodeId : undefined;
+    if (asked === undefined) this.#metadata.rotateBroker();
+    const refreshed = this.#metadata.refresh(item.topic, asked);
     const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = this.#env.timers.after(ms, resolve);
-    void refreshed.then(() => asked !== undefined && this.#hasMoved(item, asked) && resolve());
-    await deadline.race(promise).finally(() => timer.cancel());
+    if (asked !== undefined) void refreshed.then(() => this.#hasMoved(item, asked) && resolve());
+    return { over: promise, timer: this.#env.timers.after(ms, resolve) };
   }
 
-  #streamFor(kind: StreamKind, item: KeyItem): KeyStream | VarveError {
+  /** The stream to the item's leader, or why there is none. */
+  streamFor(kind: StreamKind, item: KeyItem): KeyStream | VarveError {
     const known = this.#metadata.topic(item.topic);
     if (known === undefined) return this.#metadata.errorOf(item.topic) ?? noLeader(item);
     if (known.topicId !== item.topicId) return recreated(item.topic);
@@ -177,9 +181,18 @@ async function attemptOn(
   const watch = deadline.watch(() => stream.withdraw(attempt));
   const outcome = await attempt.outcome;
   deadline.unwatch(watch);
-  if (outcome === undefined || outcome instanceof VarveError) {
-    call.isInDoubt ||= attempt.isSent;
-    if (outcome === undefined) throw deadline.reason;
+  if (outcome !== undefined) return resultOf(attempt, outcome);
+  call.isInDoubt ||= attempt.isSent;
+  throw deadline.reason;
+}
+
+/** The response or the error of an attempt. Notes in its call whether it may have been carried out. */
+export function resultOf(
+  { call, isSent }: Attempt,
+  outcome: KeyResult | VarveError,
+): KeyResult | VarveError {
+  if (outcome instanceof VarveError) {
+    call.isInDoubt ||= isSent;
     return outcome;
   }
   const { error } = outcome;
@@ -187,6 +200,10 @@ async function attemptOn(
   call.isInDoubt ||= error.name !== 'KEY_INDEX_LOADING' && mayHaveStored(error);
   return errorOfMessage(error, partitionName(call.item));
 }
+
+/** Whether another attempt is of no use. */
+export const isFinal = (error: VarveError, retry: Retry): boolean =>
+  retry.staysUnknown(isGone(error)) || !(error.retriable || isGone(error));
 
 const isGone = ({ code }: VarveError): boolean =>
   code === 'UNKNOWN_TOPIC_OR_PARTITION' || code === 'INCONSISTENT_TOPIC_ID';

@@ -1,6 +1,7 @@
 import { keyMethods } from '../../rpc/api/key-service.ts';
 import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type {
+  AppendResponse,
   KeyAppend,
   KeyAppended,
   KeyRead,
@@ -25,6 +26,7 @@ export interface KeyItem {
   readonly topic: string;
   readonly topicId: string;
   readonly partition: number;
+  after?: number | undefined;
 }
 
 export interface KeyResult {
@@ -110,6 +112,8 @@ export interface KeyCall<Item extends KeyItem = KeyItem> {
   readonly bytes: number;
   /** Set once a broker may have carried out an attempt that has failed. */
   isInDoubt: boolean;
+  /** The appends of a list leave in one message, in which each names the one before it of its key. */
+  readonly order?: { readonly list: { readonly bytes: number }; readonly keyName: string };
 }
 
 /** One attempt to get the response to an item. */
@@ -148,9 +152,11 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   readonly kind: StreamKind;
   readonly nodeId: number;
   readonly silence: SilenceWatch = new SilenceWatch();
+  readonly messageBytes: number;
+  /** Set once the broker has said that it knows `after`. */
+  keepsOrder = false;
   readonly #env: ClientEnv;
   readonly #name: string;
-  readonly #messageBytes: number;
   readonly #stream: TypedStream<unknown>;
   readonly #unsent = new Fifo<Attempt>();
   /**
@@ -183,7 +189,7 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     this.nodeId = to.nodeId;
     this.#env = env;
     this.#name = to.name;
-    this.#messageBytes = Math.min(MESSAGE_BYTES, to.maxMessageBytes);
+    this.messageBytes = Math.min(MESSAGE_BYTES, to.maxMessageBytes);
     this.#stream = openStream(to.channel, kind.method, this);
   }
 
@@ -247,6 +253,7 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   onMessage(response: unknown): void {
     // A broker greets a throttled stream each second. That must not keep an unused one open.
     if (this.awaits(() => true)) this.silence.reset();
+    this.keepsOrder ||= (response as AppendResponse).keepsOrder === true;
     for (const result of this.kind.responsesOf(response)) {
       const attempt = this.#sent.remove(result.correlationId);
       if (attempt !== undefined) this.#forget(attempt);
@@ -311,12 +318,16 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   #nextMessage(): KeyItem[] {
     const items: KeyItem[] = [];
     let bytes = 0;
+    let list: { readonly of: object; readonly lastOfKey: Map<string, number> } | undefined;
     for (let next = this.#unsent.peek(); next !== undefined; next = this.#unsent.peek()) {
       const { call, isAwaited } = next;
+      const { order } = call;
       const isFull =
+        this.#sent.size >= this.kind.maxSent ||
         items.length === this.kind.maxItems ||
-        (items.length > 0 && bytes + call.bytes > this.#messageBytes);
-      if (isAwaited && (isFull || this.#sent.size >= this.kind.maxSent)) break;
+        (items.length > 0 && bytes + (order?.list ?? call).bytes > this.messageBytes);
+      const isInList = order !== undefined && order.list === list?.of;
+      if (isAwaited && isFull && !isInList) break;
       this.#unsent.shift();
       if (!isAwaited) {
         this.#forget(next);
@@ -326,6 +337,10 @@ export class KeyStream implements TypedStreamEvents<unknown> {
       call.item.correlationId = this.#sent.add(next);
       bytes += call.bytes;
       items.push(call.item);
+      if (order === undefined) continue;
+      if (!isInList) list = { of: order.list, lastOfKey: new Map() };
+      call.item.after = list!.lastOfKey.get(order.keyName);
+      list!.lastOfKey.set(order.keyName, call.item.correlationId);
     }
     return items;
   }

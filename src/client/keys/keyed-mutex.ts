@@ -13,6 +13,10 @@ export class KeyedMutex {
   /** The newest call of each name. */
   readonly #last = new Map<string, Waiter>();
 
+  isHeld(name: string): boolean {
+    return this.#last.has(name);
+  }
+
   /** A call takes all its names at once, so no two calls can wait for each other. */
   async run<T>(names: readonly string[], deadline: Deadline, work: () => Promise<T>): Promise<T> {
     const waiter: Waiter = { left: undefined };

@@ -33,6 +33,11 @@ export class BatchMemory {
     return new Uint8Array(2 ** power);
   }
 
+  clear(): void {
+    for (const kept of this.#free) kept.length = 0;
+    this.#keptBytes = 0;
+  }
+
   /** Takes back a buffer that is no longer read or written. */
   give(bytes: Uint8Array<ArrayBuffer>): void {
     const own = this.#free[31 - Math.clz32(bytes.length)]!;

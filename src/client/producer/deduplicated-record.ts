@@ -3,19 +3,12 @@ import { DEDUPLICATION_WINDOW } from '../../model/deduplication.ts';
 import { DEDUPLICATION_LEVEL } from '../../model/features.ts';
 import { keyedKind } from '../../model/topic-kinds.ts';
 import { MAX_ID_BYTES } from '../../records/append-id.ts';
-import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
-import type { RecordMetadata } from '../api/records.ts';
+import type { KeyAppend, KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
+import type { ProducerRecord } from '../api/records.ts';
 import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
-import type { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
-import type { KeyRouter } from '../keys/key-router.ts';
-import {
-  APPENDS,
-  BROKER_TIMEOUT_MS,
-  ITEM_BYTES,
-  MAX_PARTS,
-  PART_BYTES,
-} from '../keys/key-stream.ts';
+import type { Appendable } from '../keys/append-list.ts';
+import { BROKER_TIMEOUT_MS, ITEM_BYTES, MAX_PARTS, PART_BYTES } from '../keys/key-stream.ts';
 import { text } from '../options.ts';
 
 /** A record as the producer or the gateway has it. */
@@ -30,15 +23,31 @@ export const NO_PARTITION =
   'a record with a deduplication id goes to the partition of its key, where its duplicates are found';
 export const NO_TIMESTAMP = 'a record with a deduplication id gets the time of its arrival';
 
+/** The id of a producer's record, if it has one. Throws if its other fields do not go with that. */
+export function deduplicationIdOf(
+  given: ProducerRecord<unknown, unknown>,
+  hasPartitioner: boolean,
+): string | undefined {
+  if (given.deduplicationId === undefined) return undefined;
+  if (hasPartitioner)
+    throw argumentError(`${NO_PARTITION}; use a producer without a \`partitioner\``);
+  if (given.partition !== undefined)
+    throw argumentError(`${NO_PARTITION}; leave \`partition\` out`);
+  if (given.timestampMs !== undefined)
+    throw argumentError(`${NO_TIMESTAMP}; leave \`timestampMs\` out`);
+  return given.deduplicationId;
+}
+
 /**
  * A record with a deduplication id. It travels as an append without conditions, so brokers need not
  * look for ids in the batches of producers.
  */
 export class DeduplicatedRecord {
   readonly key: Uint8Array;
+  readonly keyName: string;
+  readonly #bytes: number;
   readonly #id: string;
   readonly #record: KeyRecord;
-  readonly #bytes: number;
 
   /** Checks the record. Its bytes must stay unchanged until it is sent. */
   constructor(id: string, { key, value, headers = [] }: GivenRecord, maxBytes: number) {
@@ -66,6 +75,7 @@ export class DeduplicatedRecord {
       );
     this.key = key;
     this.#id = id;
+    this.keyName = keyNameOf(key);
     this.#bytes = bytes;
     this.#record = {
       key,
@@ -76,36 +86,43 @@ export class DeduplicatedRecord {
     };
   }
 
-  /** Retries until the outcome is known, or the deadline has passed. */
-  async send(router: KeyRouter, known: TopicMetadata, deadline: Deadline): Promise<RecordMetadata> {
-    const { name: topic, topicId } = known;
-    const partition = partitionForKey(this.key, known.partitions.length);
-    const item = {
+  partitionIn({ partitions }: TopicMetadata): number {
+    return partitionForKey(this.key, partitions.length);
+  }
+
+  /** @param topic gives the metadata for each attempt */
+  appendable(topic: () => TopicMetadata): Appendable {
+    return { keyName: this.keyName, bytes: this.#bytes, item: () => this.#itemFor(topic()) };
+  }
+
+  /** The error for the caller. */
+  errorOf(cause: VarveError, mayBeStored: boolean, known: TopicMetadata): VarveError {
+    if (mayBeStored) {
+      const message = `${cause.message}; the record may be stored: send it again with the deduplication id ${JSON.stringify(this.#id)}`;
+      return new VarveError('OUTCOME_UNKNOWN', message, { cause, retriable: cause.retriable });
+    }
+    // Brokers, the older ones too, word this refusal for the callers of an event store.
+    if (cause.code !== 'INVALID_REQUEST' || keyedKind(known.keyIndex)) return cause;
+    return argumentError(
+      `topic ${known.name} takes no deduplication ids; run \`varve topic alter ${known.name} --config ${DEDUPLICATION_WINDOW}=1d\`, which needs metadata.version ${DEDUPLICATION_LEVEL}`,
+    );
+  }
+
+  #itemFor(known: TopicMetadata): KeyAppend {
+    return {
       correlationId: 0,
-      topic,
-      topicId,
-      partition,
+      topic: known.name,
+      topicId: known.topicId,
+      partition: this.partitionIn(known),
       id: this.#id,
       records: [this.#record],
       conditions: [],
       timeoutMs: BROKER_TIMEOUT_MS,
       ifFinished: false,
     };
-    const call = { item, bytes: this.#bytes, isInDoubt: false };
-    try {
-      const { endOffset, timestampMs = -1, duplicate } = await router.call(APPENDS, call, deadline);
-      return { topic, partition, offset: endOffset - 1, timestampMs, duplicate };
-    } catch (cause) {
-      if (!VarveError.is(cause)) throw cause;
-      if (call.isInDoubt) {
-        const message = `${cause.message}; the record may be stored: send it again with the deduplication id ${JSON.stringify(this.#id)}`;
-        throw new VarveError('OUTCOME_UNKNOWN', message, { cause, retriable: cause.retriable });
-      }
-      // Brokers, the older ones too, word this refusal for the callers of an event store.
-      if (cause.code !== 'INVALID_REQUEST' || keyedKind(known.keyIndex)) throw cause;
-      throw argumentError(
-        `topic ${topic} takes no deduplication ids; run \`varve topic alter ${topic} --config ${DEDUPLICATION_WINDOW}=1d\`, which needs metadata.version ${DEDUPLICATION_LEVEL}`,
-      );
-    }
   }
 }
+
+/** The same for the keys of all kinds of record, if their bytes are equal. */
+export const keyNameOf = (key: Uint8Array): string =>
+  Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1');

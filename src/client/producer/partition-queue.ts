@@ -52,6 +52,12 @@ export interface SendUrgency {
  */
 const BROKER_REMEMBERS_MS = 60_000;
 const FIRST_CAPACITY_BYTES = 4096;
+/**
+ * By this share of the delivery timeout a record may be given up early, as it has joined an older
+ * batch, or late, as its batch has only just been sent. Without the second, a producer whose records
+ * all wait nearly their whole time for space would end each with an unknown outcome.
+ */
+const TOLERANCE = 1 / 20;
 
 /**
  * The batches of one partition, and the rules that prevent duplicates and reordering. Pure.
@@ -113,7 +119,26 @@ export class PartitionQueue {
 
   /** The size of the previous batch, which is the initial capacity of the next. */
   get lastBatchBytes(): number {
-    return this.#lastBatchBytes;
+    return this.#waiting.at(-1)?.plainBytes ?? this.#lastBatchBytes;
+  }
+
+  get plainBytes(): number {
+    let bytes = 0;
+    for (const batches of [this.#sent, this.#waiting])
+      for (const batch of batches) bytes += batch.plainBytes;
+    return bytes;
+  }
+
+  /** Whether something has kept it from sending since a batch was last stored. */
+  get isFailing(): boolean {
+    return this.#lastError !== undefined;
+  }
+
+  /** When the open batch must take no more records; infinite if there is none. */
+  get closesAtMs(): number {
+    const { deliveryTimeoutMs, lingerMs } = this.#settings;
+    const createdMs = this.open?.place.createdMs ?? Number.POSITIVE_INFINITY;
+    return createdMs + Math.max(lingerMs, deliveryTimeoutMs * TOLERANCE);
   }
 
   /** Resolves when the present batches are stored or have failed. */
@@ -190,7 +215,8 @@ export class PartitionQueue {
   /**
    * The batch that `next` gave is being sent; its sequence is fixed and it takes no more records.
    */
-  take(batch: ProducerBatch): void {
+  take(batch: ProducerBatch, nowMs: number): void {
+    batch.sentMs ??= nowMs;
     if (batch === this.#waiting[0]) {
       this.#waiting.shift();
       batch.seal();
@@ -247,8 +273,7 @@ export class PartitionQueue {
 
   /** Fails batches older than the delivery timeout. Returns the time of the next expiry. */
   expire(nowMs: number): number {
-    const bornMs = nowMs - this.#settings.deliveryTimeoutMs;
-    for (let first = this.#sent[0]; first !== undefined && first.place.createdMs <= bornMs; ) {
+    for (let first = this.#sent[0]; first !== undefined && this.#expiryOf(first) <= nowMs; ) {
       // A response that still comes is ignored: the batch is settled then.
       if (first.isInFlight) {
         first.mayBeStored = true;
@@ -259,7 +284,7 @@ export class PartitionQueue {
       first = this.#sent[0];
     }
     this.#settle();
-    for (let first = this.#waiting[0]; first !== undefined && first.place.createdMs <= bornMs; ) {
+    for (let first = this.#waiting[0]; first !== undefined && this.#expiryOf(first) <= nowMs; ) {
       this.#waiting.shift();
       first.fail(this.#timedOut());
       first = this.#waiting[0];
@@ -269,8 +294,7 @@ export class PartitionQueue {
 
   /** When the oldest batch is to be given up; infinite if there is none. */
   get expiresAtMs(): number {
-    const oldest = this.#sent[0] ?? this.#waiting[0];
-    return (oldest?.place.createdMs ?? Number.POSITIVE_INFINITY) + this.#settings.deliveryTimeoutMs;
+    return Math.min(this.#expiryOf(this.#sent[0]), this.#expiryOf(this.#waiting[0]));
   }
 
   /** When time alone may change the result of `next`; infinite if never. */
@@ -298,6 +322,13 @@ export class PartitionQueue {
 
   get #isInTransaction(): boolean {
     return this.#identity?.isTransactional === true;
+  }
+
+  #expiryOf(batch: ProducerBatch | undefined): number {
+    if (batch === undefined) return Number.POSITIVE_INFINITY;
+    const { deliveryTimeoutMs } = this.#settings;
+    const { place, sentMs = place.createdMs } = batch;
+    return Math.max(place.createdMs + deliveryTimeoutMs, sentMs + deliveryTimeoutMs * TOLERANCE);
   }
 
   #mayPipeline(nowMs: number): boolean {

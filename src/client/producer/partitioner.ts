@@ -2,7 +2,8 @@ import zlib from 'node:zlib';
 import { legacyMurmur2, partitionForKey as partitionForBytes } from '../../codec/murmur2.ts';
 import type { Random } from '../../env/ports.ts';
 import type { Partitioner, PartitionerName } from '../api/producer.ts';
-import { argumentError } from '../errors.ts';
+import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
+import { argumentError, type VarveError } from '../errors.ts';
 import { oneOf, partitionIndex, wholeNumber } from '../options.ts';
 
 /**
@@ -16,6 +17,9 @@ export function partitionForKey(key: Uint8Array | string, partitionCount: number
   const bytes = typeof key === 'string' ? Buffer.from(key) : key;
   return partitionForBytes(bytes, wholeNumber('partitionCount', partitionCount, { min: 1 }));
 }
+
+export const noPartition = ({ name, partitions }: TopicMetadata, partition: number): VarveError =>
+  argumentError(`topic ${name} has partitions 0 to ${partitions.length - 1}, not ${partition}`);
 
 /** Undefined leaves the choice to the built-in way. */
 export type PartitionChoice = (...args: Parameters<Partitioner>) => number | undefined;
@@ -44,6 +48,8 @@ export class StickyPartitioner {
   /** -1 while the next record picks one. */
   #current = -1;
   #previous = -1;
+  /** Of the records that were given the current partition before they got into a batch. */
+  #aheadBytes = 0;
 
   constructor(random: Random) {
     this.#random = random;
@@ -67,6 +73,13 @@ export class StickyPartitioner {
     if (this.#current !== partition) return;
     this.#previous = partition;
     this.#current = -1;
+    this.#aheadBytes = 0;
+  }
+
+  /** A record that waits was given the current partition. A batch of them counts as closed. */
+  pickedAhead(bytes: number, batchBytes: number): void {
+    this.#aheadBytes += bytes;
+    if (this.#aheadBytes >= batchBytes) this.batchClosed(this.#current);
   }
 
   /** A random partition. Prefers one that has a leader and differs from the previous one. */

@@ -71,6 +71,7 @@ const appendedNothing: ReadonlySet<number> = new Set(
       'INVALID_REQUEST',
       'UNSUPPORTED_FOR_MESSAGE_FORMAT',
       'POLICY_VIOLATION',
+      'OPERATION_NOT_ATTEMPTED',
       'OUT_OF_ORDER_SEQUENCE_NUMBER',
       'INVALID_PRODUCER_EPOCH',
       'INVALID_TXN_STATE',

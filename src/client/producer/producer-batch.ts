@@ -33,7 +33,7 @@ export interface ProducerBatchContext {
 export interface ProducerBatchPlace {
   readonly topic: string;
   readonly partition: number;
-  /** Monotonic time in ms from which linger and delivery timeout count. */
+  /** Monotonic time in ms of the first record's call. Linger and delivery timeout count from it. */
   readonly createdMs: number;
   /** Rises from batch to batch of a producer; halves of a batch keep its number. */
   readonly serial: number;
@@ -82,6 +82,8 @@ export class ProducerBatch {
   baseSequence = -1;
   /** The batch's number among those of its partition that were given a sequence. */
   ordinal = -1;
+  /** When it was first sent. */
+  sentMs: number | undefined;
   isInFlight = false;
   /** An attempt ended without a response that says it was not stored. */
   mayBeStored = false;
@@ -284,6 +286,7 @@ export class ProducerBatch {
     half.mayBeStored = this.mayBeStored;
     half.wasOvertaken = this.wasOvertaken;
     half.ordinal = this.ordinal;
+    half.sentMs = this.sentMs;
     if (this.baseSequence >= 0) half.baseSequence = sequenceAfter(this.baseSequence, start);
     return half;
   }

@@ -4,12 +4,12 @@ import type { ProducerOptions } from '../api/producer.ts';
 import type { Serialization } from '../api/serialization.ts';
 import { argumentError } from '../errors.ts';
 import { milliseconds, oneOf, onlyKnown, wholeNumber } from '../options.ts';
-import type { AdmissionSettings } from './admission.ts';
-import { partitionChoice } from './partitioner.ts';
+import { type PartitionChoice, partitionChoice } from './partitioner.ts';
 import type { RecordAccumulatorSettings } from './record-accumulator.ts';
 import type { SenderSettings } from './sender.ts';
 
-export type ProducerSettings = RecordAccumulatorSettings & SenderSettings & AdmissionSettings;
+export type ProducerSettings = RecordAccumulatorSettings &
+  SenderSettings & { readonly partitioner?: PartitionChoice | undefined };
 
 const MAX_MESSAGE_BYTES = 1024 * 1024;
 /** The factor by which a batch may grow while it cannot be sent. */

@@ -19,7 +19,6 @@ import { onlyKnown, topicName, type UnknownOptions } from '../options.ts';
 import { readBackWarnings } from '../warnings.ts';
 import { Outbox, type ProducerDeps } from './outbox.ts';
 import { producerSettings } from './producer-options.ts';
-import { ScheduleSender } from './schedule-sender.ts';
 import { cancellationOf, entryOf } from './scheduled-record.ts';
 
 /** Serializes records, and sends them in batches to the partition leaders. */
@@ -31,8 +30,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   readonly #clock: Clock;
   readonly #warn: (text: string, topic: string) => void;
   readonly #outbox: Outbox;
-  readonly #schedules: ScheduleSender;
-  readonly #stops: readonly (() => void)[];
+  readonly #onClosed: () => void;
   readonly #closing = new Closing();
 
   constructor(options: ProducerOptions<K, V>, env: ClientEnv, deps: ProducerDeps) {
@@ -42,8 +40,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     this.#warn = readBackWarnings(deps.logger);
     this.#unknown = deps.unknown;
     this.#outbox = new Outbox(options, settings, env, deps);
-    this.#schedules = new ScheduleSender(settings, env, deps);
-    this.#stops = [deps.metadata.keepFresh(() => this.#schedules.topics()), deps.onClosed];
+    this.#onClosed = deps.onClosed;
   }
 
   send(
@@ -69,8 +66,8 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
         entryOf(
           record,
           this.#clock.wallMs(),
-          () => this.#schedules.newId(),
-          (plain) => this.#outbox.recordOf(topic, plain),
+          () => this.#outbox.schedules.newId(),
+          (plain) => this.#outbox.encoder.recordOf(topic, plain),
         ),
       );
     return this.#tracing?.send([record], schedule) ?? schedule();
@@ -90,7 +87,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
 
   async flush(options?: SendOptions): Promise<void> {
     this.#signalOf('`flush`', options)?.throwIfAborted();
-    await orAbort(this.#flush(), options?.signal);
+    await orAbort(this.#outbox.flush(), options?.signal);
   }
 
   close(options?: SendOptions): Promise<void> {
@@ -119,40 +116,30 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
       const signal = options?.signal;
       signal?.throwIfAborted();
       const topic = topicName(given?.topic);
-      const send = (entry: ScheduleEntry) => this.#sendEntry(topic, entry, signal);
-      return orAbort(this.#outbox.serializing.add(entryFor(topic), signal, send), signal);
+      const entry = entryFor(topic);
+      const stored = this.#outbox.schedule(topic, entry, signal);
+      return 'cron' in given || 'everyMs' in given ? this.#warned(entry, stored) : stored;
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
-  #sendEntry(
-    topic: string,
-    entry: ScheduleEntry,
-    signal: AbortSignal | undefined,
+  /** Warns of a doubtful rule once it is stored. */
+  async #warned(
+    entry: ScheduleEntry | Promise<ScheduleEntry>,
+    stored: Promise<Scheduled>,
   ): Promise<Scheduled> {
-    const stored = this.#schedules.send(topic, entry, signal);
-    const warnings = entry.repeat === undefined ? [] : [...ruleWarnings(entry.repeat)];
-    if (warnings.length === 0) return stored;
-    return stored.then((scheduled) => {
-      for (const warning of warnings) this.#warn(warning, topic);
-      return scheduled;
-    });
-  }
-
-  async #flush(): Promise<void> {
-    await Promise.all([
-      this.#outbox.flush(),
-      this.#outbox.serializing.flush(() => this.#schedules.flush()),
-    ]);
+    const scheduled = await stored;
+    const { repeat } = await entry;
+    for (const warning of repeat ? ruleWarnings(repeat) : []) this.#warn(warning, scheduled.topic);
+    return scheduled;
   }
 
   async #close(signal: AbortSignal): Promise<void> {
     this.#outbox.isClosing = true;
     // Only an abort rejects this. Records that are still pending then fail below.
-    await orAbort(this.#flush(), signal).catch(() => {});
-    for (const stop of this.#stops) stop();
-    this.#schedules.close();
+    await orAbort(this.#outbox.flush(), signal).catch(() => {});
+    this.#onClosed();
     await this.#outbox.close();
   }
 }

@@ -1,6 +1,10 @@
 import type { RecordMetadata } from '../api/records.ts';
-import type { Admitted } from './admission.ts';
 import { type BatchOutcome, ProducerBatch } from './producer-batch.ts';
+
+/**
+ * The batch that has taken a record as its last one, or the promise of a record that has to wait.
+ */
+export type Admitted = ProducerBatch | Promise<RecordMetadata>;
 
 /**
  * Collects where the records of one call are stored, with a promise for each batch instead of each
@@ -15,7 +19,12 @@ export class Receipts {
    * and its end.
    */
   readonly #runs: number[] = [];
+  readonly #outcomeOf: (batch: ProducerBatch) => Promise<BatchOutcome>;
   #last: Admitted | undefined;
+
+  constructor(outcomeOf: (batch: ProducerBatch) => Promise<BatchOutcome>) {
+    this.#outcomeOf = outcomeOf;
+  }
 
   // Hot path: most records only make the last run longer.
   add(admitted: Admitted): void {
@@ -43,7 +52,7 @@ export class Receipts {
     this.#slots.set(admitted, this.#outcomes.length);
     const outcome =
       admitted instanceof ProducerBatch
-        ? admitted.outcome
+        ? this.#outcomeOf(admitted)
         : admitted.then((metadata) => ({ metadataOf: () => metadata }));
     return this.#outcomes.push(outcome) - 1;
   }

@@ -13,7 +13,7 @@ export interface RecordAccumulatorSettings extends PartitionQueueSettings {
   readonly batchBytes: number;
   /** The size to which a batch may grow while its partition is at the in-flight limit. */
   readonly mostBatchBytes: number;
-  /** Bytes of all records that are not settled. */
+  /** Bytes of all records that are not settled, without the reserve. */
   readonly bufferBytes: number;
 }
 
@@ -34,6 +34,8 @@ export interface TopicQueues {
 
 /** The lower bound of the batch size, however small a topic's limit is. */
 const LEAST_BATCH_BYTES = 1024;
+/** Beyond `bufferBytes`, for the partitions that are not what has filled the buffer. */
+const RESERVE_SHARE = 1 / 4;
 
 /** All records of a producer that are not settled, by partition, and the memory they take. */
 export class RecordAccumulator {
@@ -73,6 +75,10 @@ export class RecordAccumulator {
     return this.#usedBytes;
   }
 
+  get isEmpty(): boolean {
+    return this.#unsettled.size === 0;
+  }
+
   /** True while a record waits for buffer space. */
   get isFull(): boolean {
     return this.#spaceFreed !== undefined;
@@ -87,18 +93,17 @@ export class RecordAccumulator {
     return this.#topics.get(name);
   }
 
-  topics(): Iterable<TopicQueues> {
-    return this.#topics.values();
-  }
-
+  /** A topic that is there already only gets the metadata. */
   addTopic(metadata: TopicMetadata): TopicQueues {
+    const known = this.#topics.get(metadata.name);
+    if (known !== undefined) return Object.assign(known, { metadata });
     const topic: TopicQueues = {
       name: metadata.name,
       metadata,
       queues: [],
       unsettled: [],
       partitioner: new StickyPartitioner(this.#random),
-      hasLeader: (partition) => topic.metadata.partitions[partition]!.leaderId >= 0,
+      hasLeader: (partition) => (topic.metadata.partitions[partition]?.leaderId ?? -1) >= 0,
       batchBytes: this.#settings.batchBytes,
       mostBatchBytes: this.#settings.mostBatchBytes,
     };
@@ -115,9 +120,7 @@ export class RecordAccumulator {
    */
   append(topic: TopicQueues, record: NewRecord, wanted: number): ProducerBatch | undefined {
     const bound = ProducerBatch.boundOf(record);
-    if (this.#usedBytes > 0 && this.#usedBytes + bound > this.#settings.bufferBytes) {
-      return undefined;
-    }
+    if (!this.#fits(bound)) return undefined;
     let partition = wanted >= 0 ? wanted : this.#pick(topic, record.key);
     // A record that may go to any partition switches partition rather than growing a batch.
     const isFree = wanted < 0 && record.key === null && topic.metadata.partitions.length > 1;
@@ -126,10 +129,46 @@ export class RecordAccumulator {
       if (wanted < 0) partition = this.#pick(topic, record.key);
       batch = this.#openBatch(topic, partition, bound, isFree) ?? this.#newBatch(topic, partition);
     }
-    const before = batch.plainBytes;
-    batch.append(record);
-    this.#usedBytes += batch.plainBytes - before;
-    return batch;
+    return this.#write(batch, record);
+  }
+
+  /** Like `append`, for a record whose call was made at `sinceMs`. It may use the reserve. */
+  appendWaiting(
+    topic: TopicQueues,
+    record: NewRecord,
+    partition: number,
+    { sinceMs, isItsTurn }: { readonly sinceMs: number; readonly isItsTurn: boolean },
+  ): ProducerBatch | undefined {
+    const bound = ProducerBatch.boundOf(record);
+    if (!(isItsTurn && this.#fits(bound)) && !this.#fitsReserve(topic, partition, bound))
+      return undefined;
+    const queue = topic.queues[partition];
+    if (queue !== undefined) this.closeIfOld(queue, sinceMs);
+    const open = this.#openBatch(topic, partition, bound, false);
+    return this.#write(open ?? this.#newBatch(topic, partition, sinceMs), record);
+  }
+
+  /** Picks the partition of a record that may have to wait for its batch. */
+  pickAhead(topic: TopicQueues, record: NewRecord): number {
+    const partition = this.#pick(topic, record.key);
+    if (record.key === null)
+      topic.partitioner.pickedAhead(ProducerBatch.boundOf(record), topic.batchBytes);
+    return partition;
+  }
+
+  /**
+   * The records of a batch share the deadline of the first, so it takes new ones only for a short
+   * time. Returns when that ends; infinite if no batch is open.
+   */
+  closeIfOld(queue: PartitionQueue, nowMs: number = this.#clock.monotonicMs()): number {
+    const { open, closesAtMs } = queue;
+    if (open === undefined || nowMs < closesAtMs) return closesAtMs;
+    this.#close(this.#topics.get(queue.topic)!, open);
+    return Number.POSITIVE_INFINITY;
+  }
+
+  dropSpareMemory(): void {
+    this.#context.memory.clear();
   }
 
   /** Resolves when the next batch is settled, which frees its bytes. */
@@ -141,7 +180,7 @@ export class RecordAccumulator {
   /** The batch is being sent. */
   take(queue: PartitionQueue, batch: ProducerBatch): void {
     if (!batch.isSealed) this.#topics.get(queue.topic)!.partitioner.batchClosed(queue.partition);
-    queue.take(batch);
+    queue.take(batch, this.#clock.monotonicMs());
     this.active.delete(queue);
     this.active.add(queue);
   }
@@ -152,6 +191,28 @@ export class RecordAccumulator {
     const flush = this.#flushes.get(this.#serial) ?? Promise.withResolvers<void>();
     this.#flushes.set(this.#serial, flush);
     return flush.promise;
+  }
+
+  #fits(bytes: number): boolean {
+    return this.#usedBytes === 0 || this.#usedBytes + bytes <= this.#settings.bufferBytes;
+  }
+
+  /** A partition may use the reserve if it can send, and holds no more than its share of that. */
+  #fitsReserve(topic: TopicQueues, partition: number, bytes: number): boolean {
+    const { bufferBytes } = this.#settings;
+    const reserveBytes = bufferBytes * RESERVE_SHARE;
+    if (this.#usedBytes + bytes > bufferBytes + reserveBytes || !topic.hasLeader(partition))
+      return false;
+    const queue = topic.queues[partition];
+    if (queue === undefined || queue.isEmpty) return true;
+    return !queue.isFailing && queue.plainBytes + bytes <= reserveBytes / this.active.size;
+  }
+
+  #write(batch: ProducerBatch, record: NewRecord): ProducerBatch {
+    const before = batch.plainBytes;
+    batch.append(record);
+    this.#usedBytes += batch.plainBytes - before;
+    return batch;
   }
 
   #pick(topic: TopicQueues, key: Uint8Array | null): number {
@@ -188,10 +249,13 @@ export class RecordAccumulator {
     this.hasNewFullBatch = true;
   }
 
-  #newBatch(topic: TopicQueues, partition: number): ProducerBatch {
+  #newBatch(
+    topic: TopicQueues,
+    partition: number,
+    createdMs: number = this.#clock.monotonicMs(),
+  ): ProducerBatch {
     topic.queues[partition] ??= new PartitionQueue(topic.name, partition, this.#settings);
     const queue = topic.queues[partition];
-    const createdMs = this.#clock.monotonicMs();
     const serial = ++this.#serial;
     const place = { topic: topic.name, partition, createdMs, serial };
     // A little more, as batches that are not filled differ in size.

@@ -13,15 +13,13 @@ import {
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
-import type { Scheduled } from '../api/producer.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { ClusterMetadata, TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { argumentError, closedError, errorOfMessage, VarveError } from '../errors.ts';
-import { Fifo } from '../fifo.ts';
 import { Retry } from '../retry.ts';
-import { MAX_WAITING, noPartition } from './admission.ts';
-import type { PartitionChoice } from './partitioner.ts';
+import { noPartition, type PartitionChoice } from './partitioner.ts';
+import { type Call, Line } from './waiting-calls.ts';
 
 /** A broker limits the memory of a decoded request, so entries and headers count, too. */
 const MAX_REQUEST_OBJECTS = 4_000;
@@ -40,20 +38,16 @@ export interface ScheduleSenderDeps {
   readonly metadata: ClusterMetadata;
 }
 
-/** A call of `schedule` or `cancel`. */
-interface Call extends PromiseWithResolvers<Scheduled> {
-  entry: ScheduleEntry;
-  readonly bytes: number;
-  readonly deadlineMs: number;
-  readonly signal: AbortSignal | undefined;
-}
-
-/** The calls for one topic. One request is under way at a time, which keeps their order. */
-interface Line {
+/** The calls of `schedule` and `cancel` for one topic. One request is under way at a time. */
+interface TopicCalls {
   readonly topic: string;
-  readonly waiting: Fifo<Call>;
-  /** The calls of the request that is under way; null if the line is idle. */
-  running: readonly Call[] | null;
+  readonly waiting: Line<ScheduleEntry>;
+  /** The calls of the request that is under way. */
+  readonly running: Line<ScheduleEntry>;
+  isDraining: boolean;
+  /** Whether that request has left. */
+  isSent: boolean;
+  lastError: VarveError | undefined;
   producerId: number | undefined;
   serial: number;
 }
@@ -63,9 +57,8 @@ export class ScheduleSender {
   readonly #settings: ScheduleSenderSettings;
   readonly #env: ClientEnv;
   readonly #deps: ScheduleSenderDeps;
-  readonly #lines = new Map<string, Line>();
+  readonly #lines = new Map<string, TopicCalls>();
   readonly #closing = new AbortController();
-  #waitingCount = 0;
   #idPrefix: string | undefined;
   #ids = 0;
 
@@ -80,173 +73,126 @@ export class ScheduleSender {
     return `${this.#idPrefix}.${(this.#ids++).toString(36)}`;
   }
 
-  /** The topics that are scheduled to. */
-  topics(): string[] {
-    return [...this.#lines.keys()];
+  /** Throws if the entry is too large. */
+  add(topic: string, call: Call, entry: ScheduleEntry): void {
+    checkEntry(topic, entry);
+    const line = this.#lines.get(topic) ?? this.#newLine(topic);
+    call.moveTo(line.waiting, entry);
+    if (!line.isDraining) void this.#drain(line);
   }
 
-  send(topic: string, entry: ScheduleEntry, signal: AbortSignal | undefined): Promise<Scheduled> {
-    const bytes = scheduleEntryBytes(entry);
-    this.#check(topic, entry, bytes);
-    let line = this.#lines.get(topic);
-    if (line === undefined) {
-      line = { topic, waiting: new Fifo(), running: null, producerId: undefined, serial: 0 };
-      this.#lines.set(topic, line);
-    }
-    const deadlineMs = this.#env.clock.monotonicMs() + this.#settings.deliveryTimeoutMs;
-    const { promise, resolve, reject } = Promise.withResolvers<Scheduled>();
-    line.waiting.push({ entry, bytes, deadlineMs, signal, promise, resolve, reject });
-    this.#waitingCount++;
-    if (line.running === null) void this.#drain(line);
-    return promise;
-  }
-
-  /** Resolves when all calls so far have settled. */
-  async flush(): Promise<void> {
-    const calls = [...this.#lines.values()].flatMap((line) => [
-      ...(line.running ?? []),
-      ...line.waiting,
-    ]);
-    await Promise.allSettled(calls.map(({ promise }) => promise));
-  }
-
-  /** Fails the calls that have no response. */
+  /** Ends the requests. Their calls must have ended. */
   close(): void {
     this.#closing.abort(closedError('producer'));
   }
 
-  #check(topic: string, { headers }: ScheduleEntry, bytes: number): void {
-    if (bytes > MAX_SCHEDULED_BYTES) {
-      const message = `a record for ${topic} takes ${bytes} bytes; at most ${MAX_SCHEDULED_BYTES} can be scheduled`;
-      throw new VarveError('MESSAGE_TOO_LARGE', message);
-    }
-    if (headers.length > MAX_SCHEDULED_HEADERS)
-      throw argumentError(
-        `a scheduled record has ${MAX_SCHEDULED_HEADERS} headers at most, not ${headers.length}`,
-      );
-    if (this.#waitingCount >= MAX_WAITING) {
-      const message = `${MAX_WAITING} calls of schedule() and cancel() wait already; await some of them first`;
-      throw new VarveError('BUFFER_FULL', message, { retriable: true });
-    }
+  #newLine(topic: string): TopicCalls {
+    const lineOf = (isSent: () => boolean) =>
+      new Line<ScheduleEntry>({
+        errorOf: (entry, closed) => this.#givenUp(topic, entry, isSent(), closed ?? line.lastError),
+      });
+    const line: TopicCalls = {
+      topic,
+      waiting: lineOf(() => false),
+      running: lineOf(() => line.isSent),
+      isDraining: false,
+      isSent: false,
+      lastError: undefined,
+      producerId: undefined,
+      serial: 0,
+    };
+    this.#lines.set(topic, line);
+    return line;
   }
 
-  async #drain(line: Line): Promise<void> {
-    line.running = [];
+  async #drain(line: TopicCalls): Promise<void> {
+    line.isDraining = true;
     while (line.waiting.size > 0) {
       // The calls of one turn share a request.
       await nextTurn(this.#env.timers);
-      line.running = this.#take(line);
-      await this.#request(line, line.running);
+      this.#take(line);
+      await this.#request(line);
+      if (line.isSent) line.serial++;
+      line.isSent = false;
     }
-    line.running = null;
+    line.lastError = undefined;
+    line.isDraining = false;
   }
 
-  #take({ waiting }: Line): Call[] {
-    const calls: Call[] = [];
+  #take({ waiting, running }: TopicCalls): void {
     let [bytes, objects, repeating] = [0, 0, 0];
-    for (let call = waiting.peek(); call !== undefined; call = waiting.peek()) {
-      bytes += call.bytes + 4;
-      objects += 1 + call.entry.headers.length;
-      if (repeats(call.entry)) repeating++;
+    for (const call of waiting) {
+      const entry = call.item;
+      bytes += scheduleEntryBytes(entry) + 4;
+      objects += 1 + entry.headers.length;
+      if (repeats(entry)) repeating++;
       const isFull =
         bytes > this.#settings.messageBytes ||
         objects > MAX_REQUEST_OBJECTS ||
         repeating > MAX_REPEATING_ENTRIES;
-      if (isFull && calls.length > 0) break;
-      waiting.shift();
-      this.#waitingCount--;
-      // Its caller has heard of the abort already.
-      if (call.signal?.aborted) call.reject(call.signal.reason);
-      else calls.push(call);
+      if (isFull && running.size > 0) return;
+      call.moveTo(running, entry);
     }
-    return calls;
   }
 
   /**
-   * Settles the calls. All attempts have the same serial, and lose entries at most, so a broker
-   * stores only one.
+   * Settles the running calls. All attempts have the same serial, and lose entries at most, so a
+   * broker stores only one.
    */
-  async #request(line: Line, given: readonly Call[]): Promise<void> {
-    const { clock } = this.#env;
+  async #request(line: TopicCalls): Promise<void> {
     const { signal } = this.#closing;
-    const { topic } = line;
-    let calls = given;
-    let isSent = false;
+    const { topic, running } = line;
     /** An attempt without a response may be stored, also after a later one was refused. */
     let isUnsure = false;
     const onUnsure = (): void => {
       isUnsure = true;
     };
-    let lastError: VarveError | undefined;
-    for (const retry = new Retry(this.#env, { signal }); ; ) {
-      const nowMs = clock.monotonicMs();
-      calls = failing(calls, (call) =>
-        signal.aborted || call.deadlineMs <= nowMs
-          ? this.#givenUp(topic, call, isSent, lastError)
-          : undefined,
-      );
-      if (calls.length === 0) break;
-      const options = {
-        timeoutMs: Math.ceil(calls[0]!.deadlineMs - nowMs),
-        attemptTimeoutMs: ATTEMPT_TIMEOUT_MS,
-        signal,
-      };
+    for (const retry = new Retry(this.#env, { signal }); running.size > 0; ) {
+      const waitedMs = this.#env.clock.monotonicMs() - running.first!.sinceMs;
+      const timeoutMs = Math.max(1, Math.ceil(this.#settings.deliveryTimeoutMs - waitedMs));
+      const options = { timeoutMs, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, signal };
       try {
-        const known = await this.#prepare(line, calls, lastError !== undefined, options);
-        if (!isSent) calls = failing(calls, (call) => this.#place(call, known));
-        if (calls.length === 0) break;
+        const known = await this.#prepare(line, retry.attempt > 0, options);
+        if (!line.isSent) rejectSome(running, (call) => this.#place(call, known));
+        if (running.size === 0) return;
+        const calls = [...running];
         const { producerId, serial } = line;
-        const entries = calls.map(({ entry }) => entry);
-        const request = {
-          topic,
-          topicId: known.topicIdBytes,
-          producerId,
-          serial,
-          entries,
-        };
-        isSent = true;
+        const entries = calls.map(({ item }) => item);
+        const request = { topic, topicId: known.topicIdBytes, producerId, serial, entries };
+        line.isSent = true;
         const { error, refusals } = await this.#deps.channels.callAny(scheduleMethod, request, {
           ...options,
           onUnsure,
         });
-        if (error === undefined && refusals.length === 0) {
-          for (const { entry, resolve } of calls) resolve({ topic, id: entry.id });
-          break;
-        }
+        line.lastError = error && errorOfMessage(error, topic);
+        if (error === undefined && refusals.length === 0)
+          for (const call of running) call.resolve({ topic, id: call.item.id });
         const refused = new Map(refusals.map((each) => [calls[each.index], each.error!]));
-        calls = failing(calls, (call) => {
-          const refusal = refused.has(call) && refusalOf(topic, call, refused.get(call)!);
+        rejectSome(running, (call) => {
+          const refusal = refused.has(call) && refusalOf(topic, call.item, refused.get(call)!);
           if (!refusal) return undefined;
-          return isUnsure && refusal.retriable ? unsure(topic, call, refusal) : refusal;
+          return isUnsure && refusal.retriable ? unsure(topic, call.item, refusal) : refusal;
         });
         if (error === undefined) continue;
-        lastError = errorOfMessage(error, topic);
       } catch (error) {
-        if (signal.aborted) continue;
-        const mayPass =
-          VarveError.is(error) && error.retriable && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION';
-        if (mayPass) lastError = error;
-        else
-          calls = failing(calls, (call) => {
-            if (!VarveError.is(error) || error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return error;
-            if (isSent && error.code === 'CLOSED') return this.#givenUp(topic, call, true, error);
-            return isUnsure ? unsure(topic, call, error) : error;
-          });
+        if (!VarveError.is(error) || error.code === 'UNKNOWN_TOPIC_OR_PARTITION')
+          rejectSome(running, () => error);
+        else if (error.code === 'CLOSED') for (const call of running) call.giveUp(error);
+        else if (error.retriable) line.lastError = error;
+        else rejectSome(running, ({ item }) => (isUnsure ? unsure(topic, item, error) : error));
       }
-      if (calls.length > 0) await retry.pause().catch(() => {});
+      if (running.size > 0) await retry.pause().catch(() => {});
     }
-    if (isSent) line.serial++;
   }
 
   /** Gets the topic, and a producer id whose serials are not used up. */
   async #prepare(
-    line: Line,
-    calls: readonly Call[],
+    line: TopicCalls,
     mayBeStale: boolean,
     options: { readonly timeoutMs: number; readonly signal: AbortSignal },
   ): Promise<TopicMetadata> {
     const { channels, metadata } = this.#deps;
-    const partition = calls.reduce((most, { entry }) => Math.max(most, entry.partition ?? 0), 0);
+    const partition = Math.max(0, ...Array.from(line.running, ({ item }) => item.partition ?? 0));
     let known = metadata.topic(line.topic);
     if (known === undefined || mayBeStale || partition >= known.partitions.length)
       known = await metadata.load(line.topic, { ...options, partition });
@@ -260,11 +206,11 @@ export class ScheduleSender {
   }
 
   /** Chooses the partition as `send` does, or returns why it cannot. */
-  #place(call: Call, topic: TopicMetadata): unknown {
+  #place(call: Call<ScheduleEntry>, topic: TopicMetadata): unknown {
     const { partitioner } = this.#settings;
-    const { cancel, key } = call.entry;
+    const { cancel, key } = call.item;
     const count = topic.partitions.length;
-    let { partition } = call.entry;
+    let { partition } = call.item;
     try {
       if (cancel) return undefined;
       partition ??= partitioner?.(topic.name, key ?? null, count);
@@ -273,18 +219,23 @@ export class ScheduleSender {
       return error;
     }
     if (partition !== undefined && partition >= count) return noPartition(topic, partition);
-    call.entry = { ...call.entry, partition };
+    call.item = { ...call.item, partition };
     return undefined;
   }
 
-  #givenUp(topic: string, call: Call, isSent: boolean, cause: VarveError | undefined): VarveError {
-    const isClosed = this.#closing.signal.aborted || cause?.code === 'CLOSED';
+  #givenUp(
+    topic: string,
+    entry: ScheduleEntry,
+    isSent: boolean,
+    cause: VarveError | undefined,
+  ): VarveError {
+    const isClosed = cause?.code === 'CLOSED';
     if (isClosed && !isSent) return closedError('producer');
     const when = isClosed
       ? 'before the producer was closed'
       : `within ${this.#settings.deliveryTimeoutMs} ms`;
-    const why = cause === undefined ? '' : `; the last error was: ${cause.message}`;
-    const subject = subjectOf(topic, call);
+    const why = cause === undefined || isClosed ? '' : `; the last error was: ${cause.message}`;
+    const subject = subjectOf(topic, entry);
     if (!isSent)
       return new VarveError('DELIVERY_TIMEOUT', `${subject} was not sent ${when}${why}`, {
         cause,
@@ -298,30 +249,45 @@ export class ScheduleSender {
   }
 }
 
-const subjectOf = (topic: string, { entry }: Call): string =>
+const subjectOf = (topic: string, entry: ScheduleEntry): string =>
   `${entry.cancel ? 'the cancellation of' : 'the scheduled record'} ${JSON.stringify(entry.id)} for ${topic}`;
 
 /** A released broker skips the fields of a rule that it does not know, and refuses its delay. */
-const refusalOf = (topic: string, call: Call, error: ErrorMessage): VarveError =>
-  repeats(call.entry) &&
+const refusalOf = (topic: string, entry: ScheduleEntry, error: ErrorMessage): VarveError =>
+  repeats(entry) &&
   (error.name === 'INVALID_TIMESTAMP' || error.message.includes('delay_ms must be'))
     ? new VarveError(
         'UNSUPPORTED_VERSION',
-        `${subjectOf(topic, call)} ${call.entry.repeat!.latestOnly ? 'skips missed ticks' : 'repeats'}, and the broker is too old for that; update all nodes, then run "varve cluster upgrade"`,
+        `${subjectOf(topic, entry)} ${entry.repeat!.latestOnly ? 'skips missed ticks' : 'repeats'}, and the broker is too old for that; update all nodes, then run "varve cluster upgrade"`,
       )
-    : errorOfMessage(error, subjectOf(topic, call));
+    : errorOfMessage(error, subjectOf(topic, entry));
 
-const unsure = (topic: string, call: Call, cause: VarveError): VarveError =>
+const unsure = (topic: string, entry: ScheduleEntry, cause: VarveError): VarveError =>
   new VarveError(
     'OUTCOME_UNKNOWN',
-    `${subjectOf(topic, call)} got no answer and may be stored; its repeat was refused: ${cause.message}`,
+    `${subjectOf(topic, entry)} got no answer and may be stored; its repeat was refused: ${cause.message}`,
     { cause },
   );
 
-/** Rejects the calls for which there is an error, and returns the others. */
-const failing = (calls: readonly Call[], errorOf: (call: Call) => unknown): Call[] =>
-  calls.filter((call) => {
-    const error = errorOf(call);
+function checkEntry(topic: string, entry: ScheduleEntry): void {
+  const bytes = scheduleEntryBytes(entry);
+  if (bytes > MAX_SCHEDULED_BYTES) {
+    const message = `a record for ${topic} takes ${bytes} bytes; at most ${MAX_SCHEDULED_BYTES} can be scheduled`;
+    throw new VarveError('MESSAGE_TOO_LARGE', message);
+  }
+  if (entry.headers.length > MAX_SCHEDULED_HEADERS)
+    throw argumentError(
+      `a scheduled record has ${MAX_SCHEDULED_HEADERS} headers at most, not ${entry.headers.length}`,
+    );
+}
+
+/** Rejects the calls for which there is an error. */
+function rejectSome(
+  line: Line<ScheduleEntry>,
+  errorOf: (call: Call<ScheduleEntry>) => unknown,
+): void {
+  for (const call of [...line]) {
+    const error = call.hasEnded ? undefined : errorOf(call);
     if (error !== undefined) call.reject(error);
-    return error === undefined;
-  });
+  }
+}

@@ -13,7 +13,7 @@ import type { ProducerRecord } from '../api/records.ts';
 import { argumentError } from '../errors.ts';
 import { andThen } from '../is-promise.ts';
 import { milliseconds, onlyKnown, partitionIndex, text, wholeNumber } from '../options.ts';
-import { headersOf } from './outbox.ts';
+import { headersOf } from './record-encoder.ts';
 
 const fields = {
   topic: true,

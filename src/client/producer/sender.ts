@@ -46,6 +46,8 @@ export interface SenderDeps {
   readonly metadata: ClusterMetadata;
   readonly accumulator: RecordAccumulator;
   readonly logger: Logger;
+  /** A scan has found no records. */
+  readonly onEmpty: () => void;
 }
 
 /**
@@ -65,7 +67,6 @@ export class Sender {
     silent: () => this.#silentLeaders(),
     onFenced: (nodeId) => this.#fenced(nodeId),
   };
-  readonly #unlisten: () => void;
   /** The epoch of the newest transaction. */
   #transaction: ProducerIdentity | undefined;
   #turnIsDue = false;
@@ -85,7 +86,6 @@ export class Sender {
       settings.isIdempotent && settings.transactionalId === undefined
         ? new ProducerIds(settings.requestTimeoutMs, env, deps.channels, () => this.wake())
         : undefined;
-    this.#unlisten = deps.metadata.onChange(() => this.wake());
   }
 
   /** Schedules a scan of the queues for the end of this turn of the event loop. */
@@ -109,15 +109,21 @@ export class Sender {
     this.#transaction = identity;
   }
 
-  /** Fails what is not settled, and ends the streams. */
-  async close(error: VarveError): Promise<void> {
+  /** All batches must be settled. */
+  close(): Promise<void> {
     this.#closed = true;
-    this.#unlisten();
+    return this.endStreams();
+  }
+
+  /** All batches must be settled. A later one opens its stream again. */
+  async endStreams(): Promise<void> {
     this.#deps.channels.fenceWatch.remove(this.#watcher);
     this.#timer?.cancel();
-    for (const queue of this.#deps.accumulator.active) queue.failAll(error);
+    this.#timerAtMs = Number.POSITIVE_INFINITY;
+    const connections = [...this.#connections.values()];
+    this.#connections.clear();
     await Promise.all(
-      [...this.#connections.values()].map((connection) =>
+      connections.map((connection) =>
         connection.isIdle && connection.isWelcomed ? connection.close() : connection.abort(),
       ),
     );
@@ -130,24 +136,25 @@ export class Sender {
   #begun({ topic, partition, createdMs }: ProducerBatchPlace): void {
     const { accumulator } = this.#deps;
     const connection = this.#connections.get(this.#leaderOf({ topic, partition }));
+    const queue = accumulator.topic(topic)!.queues[partition]!;
     const dueMs = connection?.isBusy
-      ? accumulator.topic(topic)!.queues[partition]!.expiresAtMs
+      ? Math.min(queue.closesAtMs, queue.expiresAtMs)
       : this.#restsUntilMs;
     if (dueMs <= createdMs || accumulator.isFlushing) this.wake();
     else this.#wakeAt(dueMs, createdMs);
   }
 
   #pump(): void {
-    this.#deps.accumulator.hasNewFullBatch = false;
+    const { accumulator } = this.#deps;
     const nowMs = this.#env.clock.monotonicMs();
-    const { active } = this.#deps.accumulator;
+    const { active } = accumulator;
     const ready = new Map<number, PartitionQueue[]>();
     let wakeMs = Number.POSITIVE_INFINITY;
     // Iterating a Set also visits queues that are added meanwhile, each once.
     for (const queue of active) {
       if (queue.expiresAtMs <= nowMs && this.#connections.get(this.#leaderOf(queue))?.isThrottled)
         queue.blame(overQuota());
-      wakeMs = Math.min(wakeMs, queue.expire(nowMs));
+      wakeMs = Math.min(wakeMs, queue.expire(nowMs), accumulator.closeIfOld(queue, nowMs));
       if (queue.isEmpty) {
         active.delete(queue);
         continue;
@@ -165,6 +172,7 @@ export class Sender {
         else queues.push(queue);
       }
     }
+    accumulator.hasNewFullBatch = false;
     for (const [leaderId, queues] of ready) {
       const connection = this.#connectionTo(leaderId, nowMs);
       if (connection !== undefined) this.#fill(connection, queues, nowMs);
@@ -172,7 +180,8 @@ export class Sender {
     }
     this.#restsUntilMs = nowMs + Math.floor(active.size / QUEUES_PER_REST_MS);
     this.#wakeAt(Math.max(wakeMs, this.#restsUntilMs), nowMs);
-    this.#deps.channels.fenceWatch.add(this.#watcher);
+    if (active.size === 0) this.#deps.onEmpty();
+    else this.#deps.channels.fenceWatch.add(this.#watcher);
   }
 
   #silentLeaders(): number[] | undefined {
@@ -232,11 +241,18 @@ export class Sender {
       void this.#refreshTopicsOf(nodeId);
       return undefined;
     }
-    const connection = new ProduceConnection(this.#settings, this.#env, channel, {
-      onResponse: (entries, responses) => this.#handleResponse(nodeId, entries, responses),
-      onWritable: () => this.wake(),
-      onLost: (unanswered, status) => this.#lost(nodeId, unanswered, status),
-    });
+    const connection: ProduceConnection = new ProduceConnection(
+      this.#settings,
+      this.#env,
+      channel,
+      {
+        onResponse: (entries, responses) => this.#handleResponse(nodeId, entries, responses),
+        onWritable: () => this.wake(),
+        onLost: (unanswered, status) => {
+          if (this.#connections.get(nodeId) === connection) this.#lost(nodeId, unanswered, status);
+        },
+      },
+    );
     this.#connections.set(nodeId, connection);
     return connection;
   }
@@ -319,7 +335,6 @@ export class Sender {
     const error = errorOfStatus(status, this.#deps.channels.streamName(nodeId));
     const wasEstablished = this.#connections.get(nodeId)?.isWelcomed;
     this.#connections.delete(nodeId);
-    if (this.#closed) return;
     // The backoff applies to the node. A partition that gets another leader continues at once.
     this.#deps.channels.health.streamFailed(nodeId, nowMs, wasEstablished);
     this.#deps.logger.info({ nodeId, code: error.code, reason: status.message }, 'stream lost');

@@ -10,7 +10,7 @@ import { UnknownWait } from '../retry.ts';
 
 /** How often a client asks whether its queues have changed. */
 const REFRESH_MS = 1_000;
-/** In a node it asks only so often, while that node's metadata stay the same. */
+/** It asks only so often while the metadata is known to be the same. */
 const QUIET_REFRESH_MS = 30_000;
 const ATTEMPT_TIMEOUT_MS = 2_000;
 /** After this long without any broker, the application gets a warning. */
@@ -40,7 +40,7 @@ export function queueDirectoryOf(channels: BrokerChannels, env: ClientEnv): Queu
   return directories.get(channels)!;
 }
 
-/** Follows the settings and leaders of queues. An unchanged cluster costs one short call a second. */
+/** Follows the settings and leaders of queues. */
 export class QueueDirectory {
   readonly #channels: BrokerChannels;
   readonly #env: ClientEnv;
@@ -86,8 +86,8 @@ export class QueueDirectory {
 
   async #follow(signal: AbortSignal): Promise<void> {
     const { timers, random } = this.#env;
-    /** The host's metadata when the last pause began. */
-    let image: object | undefined;
+    /** The version of the metadata when the last pause began. */
+    let version: object | number | undefined;
     // The other workers that an application starts at once join the first call.
     await undefined;
     for (let round = 0, hurries = 0; ; round++) {
@@ -99,12 +99,12 @@ export class QueueDirectory {
         await this.#ask(names, round > 0, signal);
       // The first response after a change may come from a broker that lags, so one more is asked
       // for.
-      const before = image;
-      image = this.#channels.host?.image();
+      const before = version;
+      version = this.#channels.metadataVersion();
       for (let waitedMs = 0; waitedMs < QUIET_REFRESH_MS; waitedMs += REFRESH_MS) {
         await delay(REFRESH_MS, timers, refreshSoon.signal).catch(() => {});
         if (refreshSoon.signal.aborted || before === undefined) break;
-        if (before !== this.#channels.host?.image()) break;
+        if (before !== this.#channels.metadataVersion()) break;
       }
       if (!refreshSoon.signal.aborted) hurries = 0;
       else if (!this.#hasNewWatcher) await delay(retryMs(hurries++, random), timers, signal);

@@ -4,6 +4,7 @@ import type { CopyService } from '../generated/varve/v1/copy.ts';
 import type { GroupService } from '../generated/varve/v1/group.ts';
 import type { JobService } from '../generated/varve/v1/job.ts';
 import type { TransactionService } from '../generated/varve/v1/transaction.ts';
+import type { WatchService } from '../generated/varve/v1/watch.ts';
 import { ADMIN_BUDGET, type MethodsOf, reflectedMethods } from '../protobuf/proto-codec.ts';
 
 export type AdminMethods = MethodsOf<AdminService>;
@@ -29,3 +30,5 @@ export const jobMethods: MethodsOf<JobService> = reflectedMethods('varve/v1/job.
 export const transactionMethods: MethodsOf<TransactionService> = reflectedMethods(
   'varve/v1/transaction.proto',
 );
+
+export const watchMethods: MethodsOf<WatchService> = reflectedMethods('varve/v1/watch.proto');

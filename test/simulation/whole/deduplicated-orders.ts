@@ -40,12 +40,19 @@ const youngerThan = ({ model }: Company, { entries }: Topic, ms: number): Entry[
 
 async function send(company: Company, client: Client, entries: readonly Entry[]) {
   await using producer = client.producer({ ...drawStrings(company), deliveryTimeoutMs: WRITE_MS });
-  return await producer.sendBatch(
-    entries.map((one) => ({
-      topic: ORDERS,
-      key: one.key,
-      value: valueFor(one),
-      deduplicationId: one.deduplicationId,
-    })),
-  );
+  const records = entries.map((one) => ({
+    topic: ORDERS,
+    key: one.key,
+    value: valueFor(one),
+    deduplicationId: one.deduplicationId,
+  }));
+  // The ids let a caller give up at any moment, and send again.
+  while (company.random.chance(0.4)) {
+    const abort = new AbortController();
+    company.world.scene.env.timers.after(company.random.below(12), () => abort.abort('impatient'));
+    await producer.sendBatch(records, { signal: abort.signal }).catch((error) => {
+      if (error !== 'impatient') throw error;
+    });
+  }
+  return await producer.sendBatch(records);
 }

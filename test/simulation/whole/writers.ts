@@ -63,6 +63,15 @@ const sendOrder: Writer = async (company, client, topic, key) => {
   const { model, random } = company;
   if (random.chance(0.35)) return await scheduleOrder(company, client, topic, key);
   await using producer = client.producer({ ...drawStrings(company), deliveryTimeoutMs: WRITE_MS });
+  if (random.chance(0.2)) {
+    // A new producer first loads the topic, so this record still waits when it is aborted.
+    const [abort, value] = [
+      new AbortController(),
+      valueFor(model.add(topic, key, { state: 'aborted' })),
+    ];
+    producer.send({ topic: ORDERS, key, value }, { signal: abort.signal }).catch(() => {});
+    abort.abort();
+  }
   const entry = model.add(topic, key, { trouble: random.pick(TROUBLES) });
   if (hasWindow(company, topic) && random.chance(0.7)) await sendWithId(company, client, entry);
   else if (company.drawsCaller(0.15)) await sendSoon(company, entry);

@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest';
 import { VarveError } from '../../../src/client/errors.ts';
-import { SerializerQueue } from '../../../src/client/producer/serializer-queue.ts';
 import { groupWorld, numbers, ways } from './group/group-world.ts';
 
 const all = { from: 'earliest', until: 'end' } as const;
@@ -87,7 +86,9 @@ describe('a producer', () => {
   test('never sends a record after its timeout, its abort or an aborted close', async () => {
     const { client, run, sleep, slow, read } = await open();
     const producer = client.producer({ value: slow, deliveryTimeoutMs: 40_000 });
-    expect(await run(sendAll(producer, [50_000, 1]))).toEqual(['DELIVERY_TIMEOUT', 'ok']);
+    const late = sendAll(producer, [50_000]);
+    await run(sleep(1_000));
+    expect([await run(sendAll(producer, [1])), await late]).toEqual([['ok'], ['DELIVERY_TIMEOUT']]);
     const abort = new AbortController();
     const aborted = outcomeOf(producer.send({ topic: 't', value: 2 }, { signal: abort.signal }));
     abort.abort('aborted');
@@ -123,15 +124,6 @@ describe('a producer', () => {
     void producer.send({ topic: 'd', key: 'k', value: 0 });
     await run(producer.close());
     expect(await read({ topics: ['d'] })).toEqual([300, 0]);
-  });
-
-  test('lets only so many calls wait', async () => {
-    const { env, run, sleep } = await open();
-    const queue = new SerializerQueue(1000, env, 2);
-    const add = () => queue.add(sleep(1), undefined, async () => {});
-    const first = [add(), add()];
-    expect(add).toThrow('2 records already wait');
-    await run(Promise.all(first).then(add));
   });
 
   test('`cancel` does not overtake `schedule`, and `close` waits for both', async () => {

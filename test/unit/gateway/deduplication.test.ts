@@ -1,5 +1,6 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { partitionForKey } from '../../../src/codec/murmur2.ts';
+import { ItemStream } from '../../../src/grpc/item-stream.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { bytes, gatewayWorld, numbers } from './gateway-world.ts';
 
@@ -62,6 +63,15 @@ test('a repeat is no duplicate of a record that dies uncommitted with its leader
   expect((await drain('read', { node })).values).toEqual(['first', 'a']);
 });
 
+test('the records of one key share their round trips, and keep their order', async () => {
+  const { ask, drain } = await open();
+  using rounds = vi.spyOn(ItemStream.prototype, 'onMessage');
+  const ids = numbers(500);
+  await ask('send', { records: ids.map((each) => once(each)) });
+  expect(rounds.mock.calls.length).toBeLessThan(5);
+  expect((await drain('read')).values).toEqual(ids);
+});
+
 test('a wrong request stores nothing, and a key stops at a refused record', async () => {
   const { ask, refusal, drain } = await open();
   for (const [fields, message] of [
@@ -77,9 +87,6 @@ test('a wrong request stores nothing, and a key stops at a refused record', asyn
     );
   const { nextId: id } = await ask('send');
   expect(await refusal('send', { id, records: [once('a')] })).toContain('leave its id out');
-  expect(await refusal('send', { records: numbers(101).map((each) => once(each)) })).toContain(
-    'at most 100',
-  );
   const large = { ...once('large'), value: Buffer.alloc(1_100_000) };
   expect(await refusal('send', { records: [large, once('b')] })).toContain('send smaller');
   expect((await drain('read')).values).toEqual([]);

@@ -12,6 +12,7 @@ import {
   groupMethods,
   jobMethods,
   transactionMethods,
+  watchMethods,
 } from '../../../src/rpc/api/services.ts';
 import { errorOfRpcStatus } from '../../../src/rpc/error-message.ts';
 import type { Method } from '../../../src/rpc/method.ts';
@@ -208,6 +209,7 @@ const rows: readonly Row[] = [
   ],
   [t.endTransaction, 'TRANSACTIONAL_ID', ofId],
   [t.listTransactions, 'open'],
+  [watchMethods.watchMetadata, 'open'],
   [t.describeTransaction, 'TRANSACTIONAL_ID', ofId],
   [t.abortTransaction, 'TRANSACTIONAL_ID', ofId],
   [t.listOpenTransactions, 'open'],
@@ -323,7 +325,11 @@ async function ask([method, , fields]: Row, word: string, authorization: string 
   const told = {
     responses,
     code: status?.code,
-    text: JSON.stringify([responses, error, status?.message]),
+    text: JSON.stringify([
+      method === watchMethods.watchMetadata ? responses[0] : responses,
+      error,
+      status?.message,
+    ]),
   };
   await world.run(channel.close());
   return told;

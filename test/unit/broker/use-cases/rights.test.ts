@@ -145,6 +145,7 @@ test('few use cases begin without a right', () => {
     'listBrokerProblems',
     'describeTiers',
     'describeCluster',
+    'metadataPosition',
   ]);
 });
 

@@ -63,8 +63,9 @@ test('a producer that gets its answers asks nobody', async () => {
   expect(wire.calls).not.toContain('DescribeCluster');
 });
 
-test('idle consumers share their questions', async () => {
+test('idle consumers of released brokers share their questions', async () => {
   const { cluster, client, wire, pass } = await clientWorld({ nodes: 2 });
+  wire.hasMetadataWatch = false;
   await cluster.addTopic('t');
   for (let count = 0; count < 20; count++) {
     void Array.fromAsync(client.consumer({ topics: ['t'], from: 'earliest' }));
@@ -75,6 +76,62 @@ test('idle consumers share their questions', async () => {
   await pass(60_000);
   const count = (name) => wire.calls.slice(before).filter((each) => each === name).length;
   expect([count('DescribeCluster'), count('DescribeTopics')]).toEqual([60, 1]);
+});
+
+/** A client that has had a consumer and a worker with nothing to do for a while. */
+async function idleClient() {
+  const cluster = await ServerCluster.started(7);
+  const { env } = cluster.clients;
+  const wire = new FaultyTransport(cluster.transport, env.timers);
+  const brokers = [1, 2, 3].map((id) => `${hostOf(id)}:9095`);
+  const other = await cluster.run(openClient({ brokers }, { env, transport: cluster.transport }));
+  await cluster.run(other.admin().createTopic({ name: 't', partitionCount: 3 }));
+  await cluster.run(other.admin().createQueue('q', { topics: ['t'] }));
+  const client = await cluster.run(openClient({ brokers }, { env, transport: wire }));
+  const got = [];
+  void Array.fromAsync(client.consumer({ topics: ['t'] }), () => got.push('record'));
+  const working = client.queue('q').run(() => void got.push('job'));
+  await cluster.pass(20_000);
+  return { cluster, wire, client, other, got, working };
+}
+
+test('an idle client makes hardly any calls, and still learns of a change', async () => {
+  const { cluster, wire, other, working } = await idleClient();
+  wire.calls.length = 0;
+  await cluster.pass(60_000);
+  expect(wire.calls.length).toBeLessThan(6);
+  let code: string | undefined;
+  working.catch((error) => (code = error.code));
+  await cluster.run(other.admin().deleteQueue('q'));
+  await cluster.pass(5_000);
+  expect(code).toBe('UNKNOWN_QUEUE');
+});
+
+test.each(Object.keys(faults).flatMap((fault) => [1, 2, 3].map((id) => [id, fault])))(
+  'an idle client goes on within seconds when broker %i %s, which may be the one that it watches',
+  async (id, fault) => {
+    const { cluster, wire, other, got } = await idleClient();
+    faults[fault](cluster, id);
+    const records = [0, 1, 2].map((partition) => ({ topic: 't', partition, value: 'x' }));
+    void other.producer().sendBatch(records);
+    await cluster.pass(7_000);
+    expect(got.toSorted()).toEqual([...Array(3).fill('job'), ...Array(3).fill('record')]);
+    await cluster.pass(30_000);
+    wire.calls.length = 0;
+    await cluster.pass(30_000);
+    expect(wire.calls.length).toBeLessThan(6);
+  },
+);
+
+test('a producer asks less often about a broker that stays silent, but in service', async () => {
+  const { cluster, client, wire, run, pass } = await clientWorld({ nodes: 2 });
+  await cluster.addTopic('t');
+  const producer = client.producer();
+  await run(producer.send({ topic: 't', value: 'a' }));
+  wire.onProduce = () => 'ignore';
+  void producer.send({ topic: 't', value: 'b' });
+  await pass(26_000);
+  expect(wire.calls.filter((each) => each === 'DescribeCluster').length).toBeLessThan(75);
 });
 
 /** A client that is connected to broker `id`. */

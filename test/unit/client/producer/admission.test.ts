@@ -119,11 +119,11 @@ test('a producer picks among the partitions that there are when it first sends t
 });
 
 /** A producer that sends what names no partition to the last one, of a topic that has one. */
-async function lastPicker(options: { bufferBytes?: number; batchBytes?: number } = {}) {
+async function lastPicker() {
   const world = await clientWorld();
   await world.cluster.addTopic('orders');
   const partitioner = (_topic: string, _key: unknown, count: number): number => count - 1;
-  const producer = world.client.producer({ ...options, partitioner });
+  const producer = world.client.producer({ partitioner });
   await world.run(producer.send({ topic: 'orders', value: 'first' }));
   /** The topic has one partition more, of which another producer learns first. */
   const grow = async (): Promise<void> => {
@@ -144,25 +144,6 @@ test('a record for which a new partition is picked does not overtake those that 
   const late = producer.send({ topic: 'orders', value: '2' });
   await run(Promise.all([...early, late]));
   expect(await cluster.values('orders', 1)).toEqual(['0', '1', '2']);
-});
-
-test('nor does one that was called later and has waited for room', async () => {
-  const { cluster, run, pass, producer, grow, wire } = await lastPicker({
-    bufferBytes: 2000,
-    batchBytes: 1024,
-  });
-  const early = producer.send({ topic: 'orders', partition: 1, value: big });
-  await pass(1500);
-  // These fill the buffer, and until they are answered the next has to wait.
-  wire.onProduce = () => ({ delayMs: 1000 });
-  const before = [0, 0].map((partition) =>
-    producer.send({ topic: 'orders', partition, value: big }),
-  );
-  const late = producer.send({ topic: 'orders', value: new Uint8Array(899) });
-  await grow();
-  await run(Promise.all([early, ...before, late]));
-  const sizes = (await cluster.values('orders', 1)).map((value) => value!.length);
-  expect(sizes).toEqual([900, 899]);
 });
 
 test('who begins to wait later for a topic or a partition is given as much time', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { headersOf } from '../../../../src/client/producer/outbox.ts';
+import { headersOf } from '../../../../src/client/producer/record-encoder.ts';
 
 test.each([
   ['an object', { kind: 'a' }],

@@ -38,7 +38,7 @@ function setUp(options: Partial<typeof settings> = {}) {
       batch !== undefined;
       batch = queue.next(nowMs, calm)
     ) {
-      queue.take(batch);
+      queue.take(batch, nowMs);
       sent.push(batch);
     }
     return sent;

@@ -18,6 +18,7 @@ export interface KeyAppend {
   readonly conditions: readonly KeyVersion[];
   readonly timeoutMs: number;
   readonly ifFinished: boolean;
+  readonly after?: number | undefined;
 }
 
 export interface KeyRecord {
@@ -40,6 +41,7 @@ export interface KeyVersion {
 
 export interface AppendResponse {
   readonly appends: readonly KeyAppended[];
+  readonly keepsOrder?: boolean | undefined;
 }
 
 export interface KeyAppended {

@@ -1,0 +1,53 @@
+import type { Clock } from '../../env/ports.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { ProducerHost } from './outbox.ts';
+
+/** So many idle producers of a client keep their streams, in case they send again soon. */
+const MAX_IDLE = 128;
+/** A client that makes this many producers within this time is warned. */
+const TOO_MANY = { count: 200, ms: 600_000 };
+
+/** Keeps a program that makes a producer for each request from using up the brokers' streams. */
+export class ProducerHosts {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  /** The one that has been idle longest comes first. */
+  readonly #idle = new Set<() => void>();
+  #made = { count: 0, sinceMs: Number.NEGATIVE_INFINITY };
+
+  constructor(clock: Clock, logger: Logger) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /** For a new producer. `hold` and `drop` make and end the client's reference to it. */
+  add(hold: () => void, drop: () => void): ProducerHost {
+    this.#count();
+    return {
+      onWake: hold,
+      onIdle: (rest) => {
+        this.#idle.delete(rest);
+        if (this.#idle.add(rest).size <= MAX_IDLE) return;
+        const [oldest] = this.#idle;
+        this.#idle.delete(oldest!);
+        oldest!();
+      },
+      onRest: (rest) => {
+        this.#idle.delete(rest);
+        drop();
+      },
+    };
+  }
+
+  #count(): void {
+    const nowMs = this.#clock.monotonicMs();
+    const { count, sinceMs } = this.#made;
+    if (count < TOO_MANY.count && nowMs - sinceMs > TOO_MANY.ms)
+      this.#made = { count: 0, sinceMs: nowMs };
+    if (++this.#made.count !== TOO_MANY.count) return;
+    this.#logger.warn(
+      {},
+      `this client has made ${TOO_MANY.count} producers within ${TOO_MANY.ms / 60_000} minutes; each takes a producer id, which the brokers remember, and sends its own batches. Make one producer at the start, and use it for all requests`,
+    );
+  }
+}

@@ -1,0 +1,43 @@
+import type { RecordHeader } from '../../records/record.ts';
+
+/** A smaller value is copied without a look for an earlier copy. */
+const SHARED_FROM_BYTES = 1024;
+
+interface Copyable {
+  readonly key: unknown;
+  readonly value: unknown;
+  readonly headers?: readonly RecordHeader[] | undefined;
+}
+
+/**
+ * Copies the bytes of records that have to wait, as the application may use its own again. One
+ * buffer that is sent many times without a change is copied once.
+ */
+export class RecordCopies {
+  #copies: WeakMap<Uint8Array, Buffer> | undefined;
+
+  of<R extends Copyable>(record: R): R {
+    const { key, value, headers = [] } = record;
+    return {
+      ...record,
+      key: key instanceof Uint8Array ? Buffer.from(key) : key,
+      value: value instanceof Uint8Array ? this.#copyOf(value) : value,
+      headers: headers.map(({ key, value }) => ({ key, value: value && Buffer.from(value) })),
+    };
+  }
+
+  /** Or the application's buffers would keep their copies alive. */
+  forget(): void {
+    this.#copies = undefined;
+  }
+
+  #copyOf(value: Uint8Array): Buffer {
+    if (value.length < SHARED_FROM_BYTES) return Buffer.from(value);
+    this.#copies ??= new WeakMap();
+    const earlier = this.#copies.get(value);
+    if (earlier?.equals(value)) return earlier;
+    const copy = Buffer.from(value);
+    this.#copies.set(value, copy);
+    return copy;
+  }
+}

@@ -26,9 +26,10 @@ import { runStoreCopies } from './store-copies.ts';
 import { runTiers } from './tiers.ts';
 import { runUnary } from './unary.ts';
 import { compareVersions } from './versions.ts';
+import { WAITING_PARTS, waitingMeasures } from './waiting.ts';
 import { loopback, NamespaceWires } from './wires.ts';
 
-const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | degraded [PART… --rounds 5 --minutes 10 --compare COMMIT] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART… --percent 100] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | tiers [GB… --rounds 3 --compare COMMIT] | distance [MS… --rounds 3 --compare COMMIT] | costs [PART… --rounds 3 --compare COMMIT] | memory [KIND… --mib 512 --percent 100] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
+const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | degraded [PART… --rounds 5 --minutes 10 --compare COMMIT] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART… --percent 100] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | tiers [GB… --rounds 3 --compare COMMIT] | distance [MS… --rounds 3 --compare COMMIT] | costs [PART… --rounds 3 --compare COMMIT] | waiting [PART… --rounds 1 --percent 100 --compare COMMIT] | memory [KIND… --mib 512 --percent 100] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
   records   kills, freezes, cuts off and restarts each node in turn, and kills all at once, each --rounds times; how long partitions take no record, and are any lost
@@ -54,6 +55,8 @@ const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--roun
   distance  with round trips of so many ms (0, 30 and 100): the rates of producing, consuming, replicating and copying
   costs     the CPU for single features
             parts: ${Object.keys(COSTS).join(', ')}
+  waiting   what clients cost that wait: for an outage, for one key, beside a partition without a leader, or for work
+            parts: ${WAITING_PARTS.join(', ')}
   memory    fills nodes of --mib with ten times the state that fits (--percent of that), and kills one; whether the others hold
             kinds: ${Object.keys(STATE_LOADS).join(', ')}
   idle      the CPU of three empty nodes; --compare runs those of that commit beside them
@@ -76,6 +79,7 @@ const MEASURES = [
   'access',
   'distance',
   'costs',
+  'waiting',
   'idle',
   'memory',
   'pauses',
@@ -124,6 +128,10 @@ async function main(): Promise<number> {
     if (what === 'distance' || what === 'costs') {
       const measures = what === 'costs' ? costMeasures(loads) : distanceMeasures(loads.map(Number));
       return await compareVersions(folder, measures, Number(values.rounds ?? 3), values.compare);
+    }
+    if (what === 'waiting') {
+      const measures = waitingMeasures(loads, Number(values.percent) / 100);
+      return await compareVersions(folder, measures, Number(values.rounds ?? 1), values.compare);
     }
     if (what === 'memory')
       return await runMemory(folder, loads, Number(values.mib), Number(values.percent) / 100);

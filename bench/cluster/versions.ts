@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { Client } from '../../src/client/main.ts';
+import type { Client, connect as connectToCluster } from '../../src/client/main.ts';
 import { startDelayProxy } from '../run/delay-proxy.ts';
 import { median } from '../system.ts';
 import { ClusterNodes, ENTRY } from './nodes.ts';
@@ -18,7 +18,12 @@ export interface Measure {
   /** The connections that pass a delaying proxy. */
   readonly far?: { readonly link: keyof typeof PORTS; readonly roundTripMs: number };
   /** The client is that of the nodes' version. */
-  run(client: Client, nodes: ClusterNodes, isThisTree: boolean): Promise<Figures>;
+  run(
+    client: Client,
+    nodes: ClusterNodes,
+    isThisTree: boolean,
+    connect: typeof connectToCluster,
+  ): Promise<Figures>;
 }
 
 /** Runs each measure on new nodes of this tree and of a revision in turn, and prints the medians. */
@@ -67,5 +72,5 @@ async function onCluster(parent: string, entry: string, measure: Measure): Promi
   const { connect } = await import(new URL('../client/main.js', pathToFileURL(entry)).href);
   const address = link === 'grpc' ? `${loopback.host(1)}:${port}` : nodes.address(1);
   const client = cleanup.use(await connect({ brokers: [address] }));
-  return await measure.run(client, nodes, entry === ENTRY);
+  return await measure.run(client, nodes, entry === ENTRY, connect);
 }

@@ -5,6 +5,9 @@ import type { MemoryAccount } from '../transport.ts';
 /** A sender that brings less than this loses its turn, so that it holds nobody up. */
 const LEAST_PROGRESS = { bytes: 32 * 1024, ms: 1_000 };
 
+/** A turn counts for no more, as a sender may announce what it never sends. */
+const MOST_COUNTED_BYTES = 2 * 1024 * 1024;
+
 /** A call on which a large message is arriving. */
 export interface Arrival {
   /** Reads nothing more until `resume`. HTTP/2 then stops its client. */
@@ -28,6 +31,8 @@ export class ArrivalTurns {
   /** With the bytes that are missing of their messages. */
   readonly #waiting = new Map<Arrival, number>();
   readonly #turns = new Map<Arrival, Turn>();
+  /** They finish their messages without a turn, or run into the timeout for messages. */
+  readonly #slow = new Set<Arrival>();
   /** What is missing of the messages that have a turn. */
   #turnBytes = 0;
   #timer: Timer | undefined;
@@ -41,10 +46,11 @@ export class ArrivalTurns {
   ask(arrival: Arrival, missingBytes: number): void {
     const turn = this.#turns.get(arrival);
     if (turn !== undefined) {
-      this.#turnBytes -= turn.missingBytes - missingBytes;
+      this.#turnBytes -= counted(turn.missingBytes) - counted(missingBytes);
       turn.missingBytes = missingBytes;
       return;
     }
+    if (this.#slow.has(arrival)) return;
     if (this.#waiting.size === 0 ? !this.#isShort : this.#waiting.has(arrival)) return;
     if (this.#waiting.size === 0 && this.#fits(missingBytes)) this.#begin(arrival, missingBytes);
     else {
@@ -56,6 +62,7 @@ export class ArrivalTurns {
 
   /** The message is whole, or its call has ended. */
   leave(arrival: Arrival): void {
+    this.#slow.delete(arrival);
     if (this.#waiting.delete(arrival)) this.#resume(arrival);
     if (this.#end(arrival)) this.#giveTurns();
   }
@@ -69,16 +76,16 @@ export class ArrivalTurns {
   #fits(bytes: number): boolean {
     const { usedBytes = 0, limitBytes = Number.POSITIVE_INFINITY } = this.#memory;
     const freeBytes = Math.min(MEMORY_SHARES.arrivingTurns * limitBytes, limitBytes - usedBytes);
-    return this.#turns.size === 0 || this.#turnBytes + bytes <= freeBytes;
+    return this.#turns.size === 0 || this.#turnBytes + counted(bytes) <= freeBytes;
   }
 
   #begin(arrival: Arrival, bytes: number): void {
     this.#turns.set(arrival, { missingBytes: bytes, checkedBytes: Number.POSITIVE_INFINITY });
-    this.#turnBytes += bytes;
+    this.#turnBytes += counted(bytes);
   }
 
   #end(arrival: Arrival): boolean {
-    this.#turnBytes -= this.#turns.get(arrival)?.missingBytes ?? 0;
+    this.#turnBytes -= counted(this.#turns.get(arrival)?.missingBytes ?? 0);
     return this.#turns.delete(arrival);
   }
 
@@ -103,7 +110,10 @@ export class ArrivalTurns {
       const slow = [...this.#turns].filter(
         ([, turn]) => turn.checkedBytes - turn.missingBytes < LEAST_PROGRESS.bytes,
       );
-      for (const [arrival] of slow) this.#end(arrival);
+      for (const [arrival] of slow) {
+        this.#end(arrival);
+        this.#slow.add(arrival);
+      }
       for (const turn of this.#turns.values()) turn.checkedBytes = turn.missingBytes;
       // Many slow senders must not keep the others waiting while there is memory.
       if (slow.length > 0 && !this.#isShort)
@@ -114,3 +124,5 @@ export class ArrivalTurns {
     this.#timer.unref();
   }
 }
+
+const counted = (missingBytes: number): number => Math.min(missingBytes, MOST_COUNTED_BYTES);

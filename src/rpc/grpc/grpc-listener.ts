@@ -281,8 +281,9 @@ class GrpcListener implements Listener {
       const messages = intake.write(data);
       const { missingBytes } = intake;
       if (messages.length > 0) turns.leave(unread);
-      // The rest of a smaller one is on its way already.
-      if (missingBytes > MIN_WINDOW_BYTES) turns.ask(unread, missingBytes);
+      // The rest of a smaller one is on its way already. A stranger must not get into the line.
+      if (missingBytes > MIN_WINDOW_BYTES && unread.window !== undefined)
+        turns.ask(unread, missingBytes);
       return messages;
     };
     if (!replaceDecoder(call, { write })) {

@@ -94,11 +94,10 @@ export class MessageIntake {
     return this.#isClosed ? [] : messages;
   }
 
-  /** What is still to come of the arriving message. */
+  /** What is still to come of the arriving message. A mere announcement counts as nothing. */
   get missingBytes(): number {
-    return this.#headerBytes < FRAME_BYTES || this.#isClosed
-      ? 0
-      : this.#messageBytes - this.#pieceBytes;
+    const hasBegun = this.#pieceBytes >= BLOCK_BYTES && !this.#isClosed;
+    return hasBegun ? this.#messageBytes - this.#pieceBytes : 0;
   }
 
   /** The owner has received the oldest waiting message. */
@@ -124,8 +123,8 @@ export class MessageIntake {
 
   /** Returns for how many calls of `tick` in a row the same message has been due. */
   tick(): number {
-    const isDue =
-      (this.isAwaited || (this.#headerBytes > 0 && !this.isPaused)) && !this.isStalled();
+    if (this.isStalled()) return this.#ticks;
+    const isDue = this.isAwaited || (this.#headerBytes > 0 && !this.isPaused);
     this.#ticks = isDue && !this.#isClosed ? this.#ticks + 1 : 0;
     return this.#ticks;
   }

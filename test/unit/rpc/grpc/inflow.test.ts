@@ -2,6 +2,8 @@ import { once } from 'node:events';
 import http2 from 'node:http2';
 import { afterEach, expect, test, vi } from 'vitest';
 import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
+import { ArrivalTurns } from '../../../../src/rpc/grpc/arrival-turns.ts';
+import { brokerWorld } from '../../../support/client-world.ts';
 import { until } from '../../../support/cluster-processes.ts';
 import { Recorder, STREAM } from '../transport-world.ts';
 import { closeOpened, opened, openGrpc } from './grpc-world.ts';
@@ -59,10 +61,31 @@ test('while memory is short, a sender that stops halfway loses its turn', async 
   memory.tryTake(2.5 * MIB);
   const held = vi.spyOn(memory, 'tryHold');
   const { call } = await rawCall(listener.address);
-  call.write(Buffer.concat([frameOf(MIB), Buffer.alloc(5_000)]));
-  await until('it has its turn', () => held.mock.calls.some(([bytes]) => bytes === 5_000));
+  call.write(Buffer.concat([frameOf(MIB), Buffer.alloc(10_000)]));
+  await until('it has its turn', () => held.mock.calls.some(([bytes]) => bytes === 10_000));
   const stream = connect().stream(STREAM, new Recorder());
   stream.send(new Uint8Array(MIB));
   stream.end();
   await until('the message has arrived', () => streams[1]?.messages.length === 1);
+});
+
+test('senders that trickle hold up an honest one only once, and their timeout runs again', async () => {
+  const { env, pass } = await brokerWorld();
+  const memory = new MemoryBudget(256 * MIB);
+  memory.tryTake(150 * MIB);
+  const turns = new ArrivalTurns(memory, env.timers);
+  const arrival = () => {
+    const it = {
+      isStalled: false,
+      stall: () => (it.isStalled = true),
+      resume: () => (it.isStalled = false),
+    };
+    return it;
+  };
+  const [trickling, honest] = [Array.from({ length: 100 }, arrival), arrival()];
+  for (let second = 0; second < 9; second++, await pass(1_000)) {
+    for (const each of trickling) if (!each.isStalled) turns.ask(each, 16 * MIB - second);
+    if (second === 0) turns.ask(honest, 200_000);
+  }
+  expect([honest, ...trickling].filter(({ isStalled }) => isStalled)).toEqual([]);
 });

@@ -64,14 +64,18 @@ export class Admission {
     const batch = this.#accumulator.appendWaiting(topic, record, partition, { sinceMs, isItsTurn });
     if (batch === undefined) return false;
     call.moveTo(this.lineOf(batch), batch.recordCount - 1);
-    if (call.serial <= this.#calls.flushedUpTo) void this.#accumulator.flush();
     this.#sender.wake();
     return true;
   }
 
-  /** After `append`, as a new call must not get the deadline of records that have waited long. */
-  closeIfOld(topic: TopicQueues, partition: number): void {
-    this.#accumulator.closeIfOld(topic.queues[partition]!);
+  /**
+   * Follows one or more calls of `append`. A new call must not get the deadline of records that have
+   * waited long, and those that a flush waits for must not linger.
+   */
+  appended(topic: TopicQueues, partition: number, firstSerial: number): void {
+    const queue = topic.queues[partition]!;
+    if (firstSerial <= this.#calls.flushedUpTo) this.#accumulator.closeOpen(queue);
+    else this.#accumulator.closeIfOld(queue);
   }
 
   /** The calls that wait for a batch's outcome, each with the index of its record. */
@@ -126,8 +130,7 @@ export class Admission {
   drain(topic: TopicQueues, partition: number): Promise<unknown> | undefined {
     const queue = topic.queues[partition];
     if (queue === undefined || queue.isEmpty) return undefined;
-    // This ends the lingering. To await it would let any other partition hold this one up.
-    void this.#accumulator.flush();
+    this.#accumulator.closeOpen(queue);
     this.#sender.wake();
     return queue.settled();
   }

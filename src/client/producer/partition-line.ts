@@ -85,6 +85,7 @@ export class PartitionLine implements Applicant {
     const { admission } = this.#deps;
     let bytes = 0;
     let call = this.#plain.first;
+    const firstSerial = call?.serial ?? 0;
     for (; call !== undefined && !this.#isHeld(call.item.afterSerial); call = this.#plain.first) {
       const { record } = call.item;
       const hasMoved =
@@ -93,7 +94,7 @@ export class PartitionLine implements Applicant {
       if (!hasMoved) break;
       bytes += ProducerBatch.boundOf(record);
     }
-    if (bytes > 0) admission.closeIfOld(this.#topic, this.#partition);
+    if (bytes > 0) admission.appended(this.#topic, this.#partition, firstSerial);
     this.#releaseIds();
     if (call === undefined && !this.hasIds) this.#onEmpty();
     if (call === undefined || this.#isHeld(call.item.afterSerial)) return 'done';

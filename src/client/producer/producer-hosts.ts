@@ -23,9 +23,15 @@ export class ProducerHosts {
   /** For a new producer. `hold` and `drop` make and end the client's reference to it. */
   add(hold: () => void, drop: () => void): ProducerHost {
     this.#count();
+    let wakes = 0;
     return {
-      onWake: hold,
+      onWake() {
+        hold();
+        wakes++;
+      },
       onIdle: (rest) => {
+        // One that has come back is kept by its program, for example for a tenant.
+        if (wakes > 1) return;
         this.#idle.delete(rest);
         if (this.#idle.add(rest).size <= MAX_IDLE) return;
         const [oldest] = this.#idle;

@@ -161,10 +161,13 @@ export class RecordAccumulator {
    * time. Returns when that ends; infinite if no batch is open.
    */
   closeIfOld(queue: PartitionQueue, nowMs: number = this.#clock.monotonicMs()): number {
-    const { open, closesAtMs } = queue;
-    if (open === undefined || nowMs < closesAtMs) return closesAtMs;
-    this.#close(this.#topics.get(queue.topic)!, open);
-    return Number.POSITIVE_INFINITY;
+    if (nowMs >= queue.closesAtMs) this.closeOpen(queue);
+    return queue.closesAtMs;
+  }
+
+  /** The open batch, if there is one, lingers no longer. */
+  closeOpen({ topic, open }: PartitionQueue): void {
+    if (open !== undefined) this.#close(this.#topics.get(topic)!, open);
   }
 
   dropSpareMemory(): void {
@@ -197,15 +200,16 @@ export class RecordAccumulator {
     return this.#usedBytes === 0 || this.#usedBytes + bytes <= this.#settings.bufferBytes;
   }
 
-  /** A partition may use the reserve if it can send, and holds no more than its share of that. */
+  /**
+   * A partition may use the reserve if it can send, and holds no more than its share of what is left.
+   * So those of a broker that has only just failed cannot use it up.
+   */
   #fitsReserve(topic: TopicQueues, partition: number, bytes: number): boolean {
-    const { bufferBytes } = this.#settings;
-    const reserveBytes = bufferBytes * RESERVE_SHARE;
-    if (this.#usedBytes + bytes > bufferBytes + reserveBytes || !topic.hasLeader(partition))
-      return false;
+    const freeBytes = this.#settings.bufferBytes * (1 + RESERVE_SHARE) - this.#usedBytes;
+    if (bytes > freeBytes || !topic.hasLeader(partition)) return false;
     const queue = topic.queues[partition];
     if (queue === undefined || queue.isEmpty) return true;
-    return !queue.isFailing && queue.plainBytes + bytes <= reserveBytes / this.active.size;
+    return !queue.isFailing && queue.plainBytes + bytes <= freeBytes / this.active.size;
   }
 
   #write(batch: ProducerBatch, record: NewRecord): ProducerBatch {

@@ -1,6 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
+import { partitionForKey } from '../../../../src/client/main.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { anotherClient, clientWorld } from '../../../support/client-world.ts';
 import { numbers } from '../../../support/numbered-values.ts';
@@ -102,6 +103,49 @@ test('a partition without a leader does not hold up a healthy one', async () => 
   const sends = numbers(0, 100).map(() => send(0, new Uint8Array(1_000)));
   expect(new Set(await run(Promise.all(sends)))).toEqual(new Set(['OK']));
   expect(elapsedMs() - startMs).toBeLessThan(1_000);
+});
+
+test('nor do the partitions of a broker whose death the client has not noticed yet', async () => {
+  const { producer, cluster, pass, run, elapsedMs } = await open({ bufferBytes: 400_000 });
+  await cluster.addTopic('wide', 8);
+  const send = (partition: number) =>
+    codeOf(producer.send({ topic: 'wide', partition, value: new Uint8Array(1_000) }));
+  await run(Promise.all([0, 1, 3, 5, 7].map(send)));
+  cluster.servers.node(2).machine.pause();
+  for (const partition of [1, 3, 5, 7])
+    for (let count = 0; count < 500; count++) void send(partition);
+  await pass(15_000);
+  const startMs = elapsedMs();
+  expect(await run(send(0))).toBe('OK');
+  expect(elapsedMs() - startMs).toBeLessThan(1_000);
+});
+
+test('a send with an id that waits for a dead partition lets the others linger', async () => {
+  const { producer, send, cluster, wire, pass } = await open({ alwaysLinger: true, lingerMs: 500 });
+  await cluster.killNode(2);
+  void send(1, 'stuck');
+  const key = [...'abcdef'].find((each) => partitionForKey(each, 2) === 1);
+  void codeOf(producer.send({ topic: 't', key, value: 'x', deduplicationId: 'x' }));
+  wire.produced.length = 0;
+  for (let count = 0; count < 50; count++, await pass(20)) void send(0, 'x');
+  expect(wire.produced.length).toBeLessThan(5);
+});
+
+test('a flush ends the lingering of records that still waited for their topic', async () => {
+  const { client, run, elapsedMs } = await open();
+  const producer = client.producer({ alwaysLinger: true, lingerMs: 5_000 });
+  const startMs = elapsedMs();
+  void producer.send({ topic: 't', value: 'x' });
+  await run(producer.flush());
+  expect(elapsedMs() - startMs).toBeLessThan(1_000);
+});
+
+test('many producers that are used in turn keep their streams', async () => {
+  const { client, run, wire } = await open();
+  const producers = Array.from({ length: 150 }, () => client.producer());
+  for (const producer of [...producers, ...producers, ...producers])
+    await run(producer.send({ topic: 't', partition: 0, value: 'x' }));
+  expect(wire.openStreams).toBeGreaterThanOrEqual(150);
 });
 
 test('freed space goes to the partitions in turn', async () => {

@@ -1,4 +1,5 @@
-import type { Timer, Timers } from '../../env/ports.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
+import type { Timers } from '../../env/ports.ts';
 import { MEMORY_SHARES } from '../../model/memory-shares.ts';
 import type { MemoryAccount } from '../transport.ts';
 
@@ -28,6 +29,7 @@ interface Turn {
 export class ArrivalTurns {
   readonly #memory: MemoryAccount;
   readonly #timers: Timers;
+  readonly #checks: PeriodicTask;
   /** With the bytes that are missing of their messages. */
   readonly #waiting = new Map<Arrival, number>();
   readonly #turns = new Map<Arrival, Turn>();
@@ -35,11 +37,19 @@ export class ArrivalTurns {
   readonly #slow = new Set<Arrival>();
   /** What is missing of the messages that have a turn. */
   #turnBytes = 0;
-  #timer: Timer | undefined;
 
   constructor(memory: MemoryAccount, timers: Timers) {
     this.#memory = memory;
     this.#timers = timers;
+    this.#checks = new PeriodicTask(
+      { timers },
+      {
+        name: 'end the turns of slow senders',
+        intervalMs: LEAST_PROGRESS.ms,
+        run: () => this.#endSlowTurns(),
+        isNeeded: () => this.#waiting.size > 0,
+      },
+    );
   }
 
   /** A part of a message has arrived. */
@@ -56,7 +66,7 @@ export class ArrivalTurns {
     else {
       this.#waiting.set(arrival, missingBytes);
       arrival.stall();
-      this.#checkLater();
+      this.#checks.start();
     }
   }
 
@@ -103,25 +113,19 @@ export class ArrivalTurns {
     this.#timers.nextTurn(() => this.#waiting.has(arrival) || arrival.resume());
   }
 
-  #checkLater(): void {
-    if (this.#timer !== undefined || this.#waiting.size === 0) return;
-    this.#timer = this.#timers.after(LEAST_PROGRESS.ms, () => {
-      this.#timer = undefined;
-      const slow = [...this.#turns].filter(
-        ([, turn]) => turn.checkedBytes - turn.missingBytes < LEAST_PROGRESS.bytes,
-      );
-      for (const [arrival] of slow) {
-        this.#end(arrival);
-        this.#slow.add(arrival);
-      }
-      for (const turn of this.#turns.values()) turn.checkedBytes = turn.missingBytes;
-      // Many slow senders must not keep the others waiting while there is memory.
-      if (slow.length > 0 && !this.#isShort)
-        for (const each of this.#waiting.keys()) this.leave(each);
-      this.#giveTurns();
-      this.#checkLater();
-    });
-    this.#timer.unref();
+  #endSlowTurns(): void {
+    const slow = [...this.#turns].filter(
+      ([, turn]) => turn.checkedBytes - turn.missingBytes < LEAST_PROGRESS.bytes,
+    );
+    for (const [arrival] of slow) {
+      this.#end(arrival);
+      this.#slow.add(arrival);
+    }
+    for (const turn of this.#turns.values()) turn.checkedBytes = turn.missingBytes;
+    // Many slow senders must not keep the others waiting while there is memory.
+    if (slow.length > 0 && !this.#isShort)
+      for (const each of this.#waiting.keys()) this.leave(each);
+    this.#giveTurns();
   }
 }
 

@@ -45,9 +45,9 @@ import {
 } from './grpc-internals.ts';
 import { checkedGrpcLibrary, checkTimers, type GrpcLibrary } from './grpc-library.ts';
 import { fromGrpcStatus } from './grpc-status.ts';
-import { PauseWatch } from './pause-watch.ts';
 import { CLIENT_WINDOW_BYTES, windowOf } from './receive-window.ts';
 import { SendGauge } from './send-gauge.ts';
+import { ThawCheck } from './thaw-check.ts';
 
 /**
  * How long a call waits for its connection. A host that hangs accepts connections and never
@@ -88,7 +88,7 @@ export class GrpcConnection implements Channel {
   /** Set if calls would send a secret in the clear. */
   readonly #exposure: RpcStatus | undefined;
   readonly #hasFixedWindow: boolean;
-  readonly #pauses: PauseWatch;
+  readonly #thaw: ThawCheck;
   #isWatching = false;
   #closed = false;
 
@@ -109,7 +109,7 @@ export class GrpcConnection implements Channel {
       },
     );
     const wallMs = (): number => unskippedMs(env.clock);
-    this.#pauses = new PauseWatch(wallMs, env.timers, () => sessionOf(this.#client));
+    this.#thaw = new ThawCheck(wallMs, env.timers, () => sessionOf(this.#client));
   }
 
   /** The number of open calls and streams. */
@@ -129,7 +129,7 @@ export class GrpcConnection implements Channel {
     const metadata = this.#metadata(options);
     if (metadata === undefined) throw new RpcError(this.#exposure!);
     checkTimers(this.#grpc);
-    this.#pauses.look();
+    this.#thaw.look();
     const result = Promise.withResolvers<Uint8Array>();
     const done = Promise.withResolvers<void>();
     let failure: RpcStatus | undefined;
@@ -171,14 +171,14 @@ export class GrpcConnection implements Channel {
     const metadata = this.#metadata(routing);
     if (metadata === undefined)
       return closedStream(events, this.#exposure!, this.#reportUnexpected);
-    this.#pauses.look();
+    this.#thaw.look();
     const call = this.#client.makeBidiStreamRequest<Uint8Array, Uint8Array>(
       path,
       toBuffer,
       toBytes,
       metadata,
     );
-    const stream = new GrpcClientStream(call, events, this.#pauses, this.#reportUnexpected);
+    const stream = new GrpcClientStream(call, events, this.#thaw, this.#reportUnexpected);
     if (!this.#hasFixedWindow) call.once('metadata', () => followRoundTrip(call));
     const connecting = this.#awaitConnection(call, (status) => stream.fail(status));
     this.#open.add(stream);
@@ -228,7 +228,7 @@ export class GrpcConnection implements Channel {
 
   async close(): Promise<void> {
     this.#closed = true;
-    this.#pauses.stop();
+    this.#thaw.stop();
     const open = [...this.#open];
     for (const one of open) one.fail(CHANNEL_CLOSED);
     await Promise.all(open.map((one) => one.done));
@@ -269,7 +269,7 @@ function cancel(call: Pick<ClientUnaryCall, 'getPeer' | 'cancel'>): void {
 class GrpcClientStream implements MessageStream {
   readonly #duplex: ClientDuplexStream<Uint8Array, Uint8Array>;
   readonly #owner: StreamOwner;
-  readonly #pauses: PauseWatch;
+  readonly #thaw: ThawCheck;
   readonly #gauge = new SendGauge();
   readonly #done = Promise.withResolvers<void>();
   /** Takes messages without the copy that grpc-js makes. Known from the first response on. */
@@ -284,10 +284,10 @@ class GrpcClientStream implements MessageStream {
   constructor(
     duplex: ClientDuplexStream<Uint8Array, Uint8Array>,
     events: StreamEvents,
-    pauses: PauseWatch,
+    thaw: ThawCheck,
     reportUnexpected: (error: unknown) => void,
   ) {
-    this.#pauses = pauses;
+    this.#thaw = thaw;
     this.#duplex = duplex;
     this.#owner = new StreamOwner((error) => {
       if (!isOutcome(error)) reportUnexpected(error);
@@ -327,7 +327,7 @@ class GrpcClientStream implements MessageStream {
 
   send(message: Uint8Array): boolean {
     if (!this.#isSending) return false;
-    this.#pauses.look();
+    this.#thaw.look();
     // The peer has ended the call. A write would fail it, and drop the responses that are unread.
     if (this.#wire?.writable === false) return false;
     this.#duplex.write(message, () => this.#left(message.length));
@@ -336,7 +336,7 @@ class GrpcClientStream implements MessageStream {
 
   sendPieces(pieces: readonly Uint8Array[], sent: () => void): boolean {
     if (!this.#isSending) return false;
-    this.#pauses.look();
+    this.#thaw.look();
     // A message must not pass those that grpc-js still holds. Without a retry buffer, they all
     // count here.
     if (!this.#wire?.writable || this.#duplex.writableLength > 0) {

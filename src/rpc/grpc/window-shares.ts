@@ -1,5 +1,6 @@
 import type { Http2Session } from 'node:http2';
-import type { Timer, Timers } from '../../env/ports.ts';
+import { PeriodicTask } from '../../env/periodic-task.ts';
+import type { Timers } from '../../env/ports.ts';
 import { MEMORY_SHARES } from '../../model/memory-shares.ts';
 import type { MemoryAccount } from '../transport.ts';
 import {
@@ -26,17 +27,24 @@ export interface BusyStream {
  */
 export class WindowShares {
   readonly #memory: MemoryAccount;
-  readonly #timers: Timers;
+  readonly #periods: PeriodicTask;
   readonly #windows = new Set<ReceiveWindow>();
   /** With whether it was busy in this period. */
   readonly #busy = new Map<BusyStream, boolean>();
   #idleShare = Number.POSITIVE_INFINITY;
   #busyShare = Number.POSITIVE_INFINITY;
-  #timer: Timer | undefined;
 
   constructor(memory: MemoryAccount, timers: Timers) {
     this.#memory = memory;
-    this.#timers = timers;
+    this.#periods = new PeriodicTask(
+      { timers },
+      {
+        name: 'narrow the windows of idle streams',
+        intervalMs: PERIOD_MS,
+        run: () => this.#endPeriod(),
+        isNeeded: () => this.#busy.size > 0,
+      },
+    );
   }
 
   windowOf(session: Http2Session): ReceiveWindow {
@@ -57,7 +65,7 @@ export class WindowShares {
     this.#busy.set(stream, true);
     if (this.#newBusyShare !== this.#busyShare) this.#divide();
     else stream.window?.setShare(this.#busyShare);
-    this.#endPeriodLater();
+    this.#periods.start();
   }
 
   /** It waits for its turn. Those that have one need the wide windows, to finish soon. */
@@ -67,19 +75,13 @@ export class WindowShares {
     else stream.window?.setShare(this.#idleShare);
   }
 
-  #endPeriodLater(): void {
-    if (this.#timer !== undefined || this.#busy.size === 0) return;
-    this.#timer = this.#timers.after(PERIOD_MS, () => {
-      this.#timer = undefined;
-      const { size } = this.#busy;
-      for (const [stream, wasBusy] of this.#busy) {
-        if (wasBusy || stream.unreadBytes > 0) this.#busy.set(stream, false);
-        else this.#busy.delete(stream);
-      }
-      if (this.#busy.size < size || this.#newBusyShare !== this.#busyShare) this.#divide();
-      this.#endPeriodLater();
-    });
-    this.#timer.unref();
+  #endPeriod(): void {
+    const { size } = this.#busy;
+    for (const [stream, wasBusy] of this.#busy) {
+      if (wasBusy || stream.unreadBytes > 0) this.#busy.set(stream, false);
+      else this.#busy.delete(stream);
+    }
+    if (this.#busy.size < size || this.#newBusyShare !== this.#busyShare) this.#divide();
   }
 
   #divide(): void {

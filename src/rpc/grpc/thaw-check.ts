@@ -11,7 +11,7 @@ const PING_MS = 1_000;
  * A NAT or balancer may have dropped it meanwhile without a word, and the keepalive would take 10 s
  * to find that out.
  */
-export class PauseWatch {
+export class ThawCheck {
   readonly #wallMs: () => number;
   readonly #timers: Timers;
   readonly #session: () => Http2Session | undefined;

@@ -64,8 +64,8 @@ test('a connection has a small window until one of its calls is admitted', async
 });
 
 /** A stream with a round trip of 50 ms. */
-async function distant(memoryMib = 14) {
-  const memory = new MemoryBudget(memoryMib * MIB);
+async function distant() {
+  const memory = new MemoryBudget(32 * MIB);
   const { transport, listener, streams } = await openGrpc({ memory });
   const from = { host: '127.0.0.1', port: await freePort() };
   const to = { host: from.host, port: Number(listener.address.split(':')[1]) };
@@ -82,6 +82,16 @@ function send(stream, mib: number, sent = () => {}): void {
   for (let count = 0; count < mib; count++) stream.sendPieces([new Uint8Array(MIB)], sent);
 }
 
+/** Leaves so little that it is used up before a window can shrink. The result undoes it. */
+function nearlyFill(pool): () => void {
+  const holders = [];
+  while (pool.freeBytes > MIB / 8) {
+    holders.push({ destroy: expect.unreachable });
+    pool.reserve(holders.at(-1), [`small owner ${holders.length}`], MIB / 32);
+  }
+  return () => holders.map((holder) => pool.release(holder));
+}
+
 test('what a distant client sends to a paused call is charged, and a full pool ends the call', async () => {
   const { pool, client, stream, server } = await distant();
   send(stream, 30);
@@ -96,12 +106,13 @@ test('what a distant client sends to a paused call is charged, and a full pool e
   expect(pool.size).toBe(0);
 
   server.stream.pause();
-  pool.reserve({ destroy: expect.unreachable }, ['a smaller owner'], 3 * MIB);
+  const release = nearlyFill(pool);
   send(stream, 16);
   await until('the pool has filled', () => client.closes.length > 0 || pool.freeBytes < 0);
   expect(pool.freeBytes).toBeGreaterThanOrEqual(0);
   expect((await client.closed()).errorCode).toBe(Errors.BROKER_OVERLOADED.code);
-  expect(pool.usedBytes()).toBe(3 * MIB);
+  release();
+  expect(pool.usedBytes()).toBe(0);
 });
 
 test('a connection that has overfilled the pool gets the usual window, and its other calls go on', async () => {
@@ -112,8 +123,10 @@ test('a connection that has overfilled the pool gets the usual window, and its o
   const second = channel.stream(STREAM, evicted);
   await until('the stream is open', () => streams.length === 2);
   streams[1]!.stream.pause();
+  const release = nearlyFill(pool);
   send(second, 16);
   await until('the call has ended', () => evicted.closes.length > 0);
+  release();
   send(stream, 10);
   await until('all is read', () => server.messages.length === 40);
 
@@ -124,7 +137,7 @@ test('a connection that has overfilled the pool gets the usual window, and its o
 });
 
 test('a distant server may send more than the usual window ahead', async () => {
-  const { client, stream, server } = await distant(32);
+  const { client, stream, server } = await distant();
   send(server.stream, 30);
   await until('the window is wide', () => client.messages.length === 30);
   stream.pause();

@@ -56,7 +56,7 @@ export interface ProducerIdentity {
 export class ProducerBatch {
   readonly place: ProducerBatchPlace;
   readonly #context: ProducerBatchContext;
-  readonly #writer: ByteWriter;
+  #writer: ByteWriter;
   readonly #timestamps: number[] = [];
   /** Record promises derive from this one, which is cheaper than separate promises. */
   readonly #settled = Promise.withResolvers<BatchOutcome>();
@@ -159,6 +159,14 @@ export class ProducerBatch {
   /** One promise for all records. */
   get outcome(): Promise<BatchOutcome> {
     return this.#settled.promise;
+  }
+
+  /** For an open batch that may wait for long. Its buffer can be several times what it holds. */
+  shrink(): void {
+    const wide = this.#writer;
+    this.#writer = new ByteWriter(wide.length);
+    this.#writer.bytes(wide.toBytes());
+    this.#context.memory.give(wide.memory);
   }
 
   /** Closes the batch and compresses it. */

@@ -248,8 +248,10 @@ export class RecordAccumulator {
   }
 
   #close(topic: TopicQueues, batch: ProducerBatch): void {
+    const { partition } = batch.place;
+    if (topic.queues[partition]!.isFailing || !topic.hasLeader(partition)) batch.shrink();
     batch.seal();
-    topic.partitioner.batchClosed(batch.place.partition);
+    topic.partitioner.batchClosed(partition);
     this.hasNewFullBatch = true;
   }
 

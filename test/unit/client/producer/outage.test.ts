@@ -1,7 +1,8 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { partitionForKey } from '../../../../src/client/main.ts';
+import { ProducerBatch } from '../../../../src/client/producer/producer-batch.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { anotherClient, clientWorld } from '../../../support/client-world.ts';
 import { numbers } from '../../../support/numbered-values.ts';
@@ -77,6 +78,16 @@ test('aborted sends with ids are not stored after the outage, but for one that h
   await run(producer.flush());
   const values = [...(await cluster.values('t', 0)), ...(await cluster.values('t', 1))];
   expect(values.filter((value) => value !== 'first')).toEqual(['0']);
+});
+
+test('batches that wait out an outage take no more memory than their records', async () => {
+  const { send, cluster, pass } = await open();
+  await cluster.killNode(2);
+  using sealed = vi.spyOn(ProducerBatch.prototype, 'seal');
+  for (let count = 0; count < 30; count++, await pass(1_000)) void send(1, new Uint8Array(5_500));
+  const sizes = [...sealed.mock.contexts].map((batch) => batch.lendBytes(undefined));
+  expect(sizes.length).toBeGreaterThan(2);
+  for (const { length, buffer } of sizes) expect(buffer.byteLength).toBe(length);
 });
 
 test('the sends with ids of a partition retry together', async () => {

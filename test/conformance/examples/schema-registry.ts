@@ -23,7 +23,7 @@ const PROGRAMS = {
   'avro.ts': AVRO,
   'protobuf.ts': example('src/manual/guides/schema-registry.md', 'Protobuf'),
   // It would retry for an hour if the adapter did not mark a foreign record as final.
-  'reader.ts': AVRO.replace(/^await client\.producer.*/m, '')
+  'reader.ts': AVRO.replace(/^await producer\.send.*/m, '')
     .replace(/await registry\.register.*/, '1;')
     .replace("until: 'end'", "$&, onUnreadable: 'skip', decodeRetryMs: 3_600_000"),
   'types.ts': `

@@ -4,6 +4,22 @@ import { VarveError } from './errors.ts';
 import { Slots } from './slots.ts';
 
 /**
+ * Passes on an outcome until it is cut. A promise keeps its callbacks while it is pending, which may
+ * be for a whole outage, so they must not refer to a call that has ended.
+ */
+class Relay<T> {
+  to: PromiseWithResolvers<T> | undefined;
+
+  constructor(from: Promise<T>, to: PromiseWithResolvers<T>) {
+    this.to = to;
+    from.then(
+      (value) => this.to?.resolve(value),
+      (error: unknown) => this.to?.reject(error),
+    );
+  }
+}
+
+/**
  * Ends the waits of one call at its time limit, at its signal, or when the client closes. It is
  * much cheaper than an `AbortSignal` for each call. Its timer keeps the process alive while the
  * application awaits the call.
@@ -24,14 +40,14 @@ export class Deadline {
 
   constructor(subject: string, timeoutMs: number, timers: Timers, signal: AbortSignal | undefined) {
     this.#timers = timers;
-    this.#signal = signal;
+    this.#signal = signal ?? undefined;
     this.#timer = timers.after(timeoutMs, () => {
       const cause = (this.waitsFor ?? this).lastError;
       const why = cause === undefined ? this.advice : `the last error was: ${cause.message}`;
       const message = `${subject} has not succeeded within ${timeoutMs} ms${why ? `; ${why}` : ''}`;
       this.end(new VarveError('REQUEST_TIMED_OUT', message, { cause, retriable: true }));
     });
-    if (signal !== undefined) watchAbort(signal, this);
+    if (signal) watchAbort(signal, this);
   }
 
   /** Why the call has ended. */
@@ -46,10 +62,15 @@ export class Deadline {
 
   /** Like the promise, but rejects when the call ends. */
   race<T>(promise: Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      const watch = this.watch(reject);
-      void promise.then(resolve, reject).then(() => this.unwatch(watch));
-    });
+    const raced = Promise.withResolvers<T>();
+    const relay = new Relay(promise, raced);
+    const watch = this.watch(raced.reject);
+    const end = (): void => {
+      relay.to = undefined;
+      this.unwatch(watch);
+    };
+    void raced.promise.then(end, end);
+    return raced.promise;
   }
 
   /**

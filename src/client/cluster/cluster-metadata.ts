@@ -75,7 +75,9 @@ export class ClusterMetadata {
   readonly #suspects = new Set<number>();
   #rotatesNext = false;
   #call: AbortController | undefined;
-  #refreshing: Promise<void> | undefined;
+  /** Resolves after the call that asks for the wanted topics. */
+  #next: PromiseWithResolvers<void> | undefined;
+  #isRunning = false;
   #closed = false;
 
   constructor(settings: ClusterMetadataSettings, env: ClientEnv, channels: BrokerChannels) {
@@ -124,8 +126,10 @@ export class ClusterMetadata {
       if (!this.#suspects.has(suspect)) this.#call?.abort();
       this.#suspects.add(suspect);
     }
-    this.#refreshing ??= this.#run();
-    return this.#refreshing;
+    this.#next ??= Promise.withResolvers();
+    const { promise } = this.#next;
+    if (!this.#isRunning) void this.#run();
+    return promise;
   }
 
   /**
@@ -181,16 +185,22 @@ export class ClusterMetadata {
   }
 
   async #run(): Promise<void> {
+    this.#isRunning = true;
     // A topic that is asked for while a call is under way goes into the next call: the response of
     // this one may be too old.
-    while (this.#wanted.size > 0 && !this.#closed) await this.#ask();
-    // Cleared synchronously, so that the next request starts a new refresh.
-    this.#refreshing = undefined;
+    while (this.#next !== undefined) {
+      // Callers that ask at the same time share a call.
+      await Promise.resolve();
+      const asked = this.#next;
+      this.#next = undefined;
+      const again = this.#closed ? [] : await this.#ask();
+      void Promise.all(again.map((name) => this.refresh(name))).then(() => asked.resolve());
+    }
+    this.#isRunning = false;
   }
 
-  async #ask(): Promise<void> {
-    // Callers that ask at the same time share a call.
-    await Promise.resolve();
+  /** Returns the topics to ask for again, if the call was aborted. */
+  async #ask(): Promise<readonly string[]> {
     const askedMs = this.#env.clock.monotonicMs();
     const names = [...this.#wanted];
     this.#wanted.clear();
@@ -213,14 +223,12 @@ export class ClusterMetadata {
       this.#channels.learn(response.brokers);
       for (const topic of response.topics) this.#take(topic, askedMs);
     } catch (error) {
-      if (signal.aborted) {
-        for (const name of names) this.#wanted.add(name);
-        return;
-      }
+      if (signal.aborted) return names;
       for (const name of names) this.#failed(name, asVarveError(error, name));
     }
     this.#suspects.clear();
     for (const listener of this.#listeners) listener();
+    return [];
   }
 
   #failed(name: string, error: VarveError): void {

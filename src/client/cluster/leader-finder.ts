@@ -27,6 +27,8 @@ interface Search {
   readonly unknown: UnknownWait;
   attempts: number;
   askAtMs: number;
+  /** A later `find` starts over. */
+  endMs: number;
 }
 
 /** A search that was not used for this long starts over. */
@@ -63,7 +65,8 @@ export class LeaderFinder {
       (isLacking && known.askedMs >= search.sinceMs ? noPartition(known, partition) : undefined);
     const isFinal =
       search.unknown.isOver(isUnknownTopic(error), nowMs) || error?.retriable === false;
-    if (isFinal) this.#searches.delete(key);
+    // The other partitions of this pass get the same answer.
+    if (isFinal) search.endMs = nowMs;
     else if (nowMs >= search.askAtMs) this.#ask(topic, search, nowMs);
     return { error, isFinal, againAtMs: search.askAtMs };
   }
@@ -75,13 +78,14 @@ export class LeaderFinder {
 
   #searchFor(key: string, partition: number, nowMs: number): Search {
     const known = this.#searches.get(key);
-    if (known !== undefined && nowMs < known.askAtMs + STALE_MS) return known;
+    if (known !== undefined && nowMs <= known.endMs) return known;
     const search = {
       partition,
       sinceMs: nowMs,
       unknown: new UnknownWait(),
       attempts: 0,
       askAtMs: nowMs,
+      endMs: nowMs,
     };
     this.#searches.set(key, search);
     return search;
@@ -89,6 +93,7 @@ export class LeaderFinder {
 
   #ask(topic: string, search: Search, nowMs: number): void {
     search.askAtMs = nowMs + retryMs(search.attempts, this.#env.random);
+    search.endMs = search.askAtMs + STALE_MS;
     search.attempts++;
     void this.#metadata.refresh(topic);
   }

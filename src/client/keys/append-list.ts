@@ -52,16 +52,24 @@ export class ListedAppend {
   }
 }
 
+/** The appends of one key, in their order. */
+class KeyAppends extends Chain<ListedAppend> {
+  turn: Link<KeyAppends> | undefined;
+}
+
 /**
- * Stores appends in the order of each key, many with one round trip. One attempt is in flight at a
- * time, and the list retries as a whole. So an outage costs the same however many appends wait.
+ * Stores appends in the order of each key, many with one round trip. The keys take turns. One attempt
+ * is in flight at a time, and the list retries as a whole. So an outage costs the same however many
+ * appends wait.
  */
 export class AppendList {
   /** Why the last attempt has failed. */
   lastError: VarveError | undefined;
   readonly #deps: AppendListDeps;
   readonly #onEmpty: (() => void) | undefined;
-  readonly #waiting = new Chain<ListedAppend>();
+  readonly #keys = new Map<string, KeyAppends>();
+  /** The key that has waited longest for an outcome comes first. */
+  readonly #turns = new Chain<KeyAppends>();
   #stream: KeyStream | undefined;
   #window = MAX_WINDOW;
   #retry: Retry;
@@ -75,7 +83,7 @@ export class AppendList {
   }
 
   get isEmpty(): boolean {
-    return this.#waiting.size === 0;
+    return this.#keys.size === 0;
   }
 
   /** Resolves when the list next becomes empty. */
@@ -87,7 +95,10 @@ export class AppendList {
   /** @param settle gets the response or a final error, unless the append is withdrawn before */
   add(append: Appendable, settle: (outcome: Outcome) => void): ListedAppend {
     const listed = new ListedAppend(append, settle);
-    listed.link = this.#waiting.push(listed);
+    const key = this.#keys.get(append.keyName) ?? new KeyAppends();
+    this.#keys.set(append.keyName, key);
+    key.turn ??= this.#turns.push(key);
+    listed.link = key.push(listed);
     if (!this.#isRunning) void this.#run();
     return listed;
   }
@@ -113,8 +124,16 @@ export class AppendList {
   /** Later appends of its key may be stored before it, if it is in flight. */
   withdraw(listed: ListedAppend): void {
     if (listed.link === undefined) return;
-    this.#waiting.remove(listed.link);
+    const { keyName } = listed.append;
+    const key = this.#keys.get(keyName)!;
+    const wasFirst = key.first === listed;
+    key.remove(listed.link);
     listed.link = undefined;
+    if (wasFirst) {
+      this.#turns.remove(key.turn!);
+      if (key.size > 0) key.turn = this.#turns.push(key);
+      else this.#keys.delete(keyName);
+    }
     if (listed.attempt !== undefined) this.#stream!.withdraw(listed.attempt);
     if (!this.isEmpty) return;
     this.#onEmpty?.();
@@ -128,7 +147,8 @@ export class AppendList {
     this.#retry = new Retry(env);
     // The appends of one turn share an attempt.
     await nextTurn(env.timers);
-    for (let first = this.#waiting.first; first !== undefined; first = this.#waiting.first) {
+    while (!this.isEmpty) {
+      const first = this.#turns.first!.first!;
       const item = first.append.item();
       const stream = router.streamFor(APPENDS, item);
       this.lastError =
@@ -154,23 +174,22 @@ export class AppendList {
     return errors.find((error) => error !== undefined);
   }
 
-  /** Sends the oldest appends that go to the same place as the first, and fit one message. */
+  /** Sends an append of each key in turn, as many as fit one message to the place of the first. */
   #send(stream: KeyStream, first: KeyAppend): ListedAppend[] {
     this.#stream = stream;
     const sent: ListedAppend[] = [];
     const list = { bytes: 0 };
-    const keyNames = new Set<string>();
-    for (const listed of this.#waiting[Symbol.iterator]().take(this.#window)) {
+    const next = Array.from(this.#turns[Symbol.iterator]().take(this.#window), (key) => key.first!);
+    for (const listed of next.values().take(this.#window)) {
       const { keyName, bytes } = listed.append;
-      // An older broker carries out the appends of a request in any order.
-      if (!stream.keepsOrder && keyNames.has(keyName)) continue;
       if (list.bytes > 0 && list.bytes + bytes > stream.messageBytes) break;
       const item = listed.append.item();
       if (item.partition !== first.partition || item.topicId !== first.topicId) continue;
-      keyNames.add(keyName);
       list.bytes += bytes;
       listed.attempt = stream.send({ item, bytes, isInDoubt: false, order: { list, keyName } });
       sent.push(listed);
+      // An older broker carries out the appends of a request in any order.
+      if (stream.keepsOrder && listed.link!.next) next.push(listed.link!.next.item);
     }
     return sent;
   }

@@ -86,14 +86,15 @@ export class KeyRouter {
    */
   backOff(
     ms: number,
-    item: KeyItem,
+    { topic, partition }: KeyItem,
     tried: KeyStream | VarveError,
   ): { readonly over: Promise<void>; readonly timer: Timer } {
     const asked = tried instanceof KeyStream ? tried.nodeId : undefined;
     if (asked === undefined) this.#metadata.rotateBroker();
-    const refreshed = this.#metadata.refresh(item.topic, asked);
+    const refreshed = this.#metadata.refresh(topic, asked);
     const { promise, resolve } = Promise.withResolvers<void>();
-    if (asked !== undefined) void refreshed.then(() => this.#hasMoved(item, asked) && resolve());
+    if (asked !== undefined)
+      void refreshed.then(() => this.#hasMoved({ topic, partition }, asked) && resolve());
     return { over: promise, timer: this.#env.timers.after(ms, resolve) };
   }
 
@@ -166,7 +167,7 @@ export class KeyRouter {
     }
   }
 
-  #hasMoved({ topic, partition }: KeyItem, from: number): boolean {
+  #hasMoved({ topic, partition }: Pick<KeyItem, 'topic' | 'partition'>, from: number): boolean {
     const leaderId = this.#metadata.topic(topic)?.partitions[partition]?.leaderId ?? -1;
     return leaderId >= 0 && leaderId !== from;
   }

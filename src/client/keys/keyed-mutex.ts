@@ -1,51 +1,56 @@
+import { Chain, type Link } from '../chain.ts';
 import type { Deadline } from '../deadline.ts';
 
-/** A call that has not left yet. It leaves when it and all calls before it have ended. */
+/** A call that runs, or waits until it is the first of all its names. */
 interface Waiter {
-  /** Made by the first call that waits for it. Most calls have no successor. */
-  left: PromiseWithResolvers<void> | undefined;
+  readonly places: [name: string, Link<Waiter>][];
+  /** For how many names it is not the first. */
+  behind: number;
+  start: (() => void) | undefined;
 }
 
 /**
  * Lets the calls that share a name run one after the other, in the order in which they were made.
  */
 export class KeyedMutex {
-  /** The newest call of each name. */
-  readonly #last = new Map<string, Waiter>();
+  readonly #lines = new Map<string, Chain<Waiter>>();
 
   isHeld(name: string): boolean {
-    return this.#last.has(name);
+    return this.#lines.has(name);
   }
 
   /** A call takes all its names at once, so no two calls can wait for each other. */
   async run<T>(names: readonly string[], deadline: Deadline, work: () => Promise<T>): Promise<T> {
-    const waiter: Waiter = { left: undefined };
-    const ready = this.#join(names, waiter);
+    const waiter = this.#join(names);
     try {
-      if (ready !== undefined) await deadline.race(ready);
+      if (waiter.behind > 0)
+        await deadline.race(new Promise<void>((resolve) => (waiter.start = resolve)));
       return await work();
     } finally {
-      // A call that gives up waiting must not let its successor overtake the earlier ones.
-      if (ready === undefined) this.#leave(names, waiter);
-      else void ready.then(() => this.#leave(names, waiter));
+      this.#leave(waiter);
     }
   }
 
-  /** Returns a promise if there are earlier calls to wait for. */
-  #join(names: readonly string[], waiter: Waiter): Promise<unknown> | undefined {
-    const earlier: Promise<void>[] = [];
+  #join(names: readonly string[]): Waiter {
+    const waiter: Waiter = { places: [], behind: 0, start: undefined };
     for (const name of names) {
-      const before = this.#last.get(name);
-      this.#last.set(name, waiter);
-      if (before === undefined || before === waiter) continue;
-      before.left ??= Promise.withResolvers();
-      earlier.push(before.left.promise);
+      const line = this.#lines.get(name) ?? new Chain();
+      if (line.last === waiter) continue;
+      if (line.size > 0) waiter.behind++;
+      else this.#lines.set(name, line);
+      waiter.places.push([name, line.push(waiter)]);
     }
-    return earlier.length === 0 ? undefined : Promise.all(earlier);
+    return waiter;
   }
 
-  #leave(names: readonly string[], waiter: Waiter): void {
-    for (const name of names) if (this.#last.get(name) === waiter) this.#last.delete(name);
-    waiter.left?.resolve();
+  #leave(waiter: Waiter): void {
+    for (const [name, link] of waiter.places) {
+      const line = this.#lines.get(name)!;
+      const wasFirst = line.first === waiter;
+      line.remove(link);
+      const next = line.first;
+      if (next === undefined) this.#lines.delete(name);
+      else if (wasFirst && --next.behind === 0) next.start!();
+    }
   }
 }

@@ -1,39 +1,27 @@
 import type { NewRecord } from '../../records/record.ts';
-import type { KeyAppended } from '../../rpc/generated/varve/v1/key.ts';
-import type { RecordMetadata } from '../api/records.ts';
 import { VarveError } from '../errors.ts';
-import { AppendList, type AppendListDeps, type ListedAppend } from '../keys/append-list.ts';
 import type { Admission, Applicant } from './admission.ts';
 import { type DeduplicatedRecord, keyNameOf } from './deduplicated-record.ts';
+import { IdLine, type IdLineDeps } from './id-line.ts';
+import { KeyPlace } from './key-order.ts';
 import { ProducerBatch } from './producer-batch.ts';
 import type { TopicQueues } from './record-accumulator.ts';
 import { type Call, Line } from './waiting-calls.ts';
 
-export interface LineSettings {
-  readonly deliveryTimeoutMs: number;
-  readonly bufferBytes: number;
-}
-
-export interface PartitionLineDeps extends AppendListDeps {
-  readonly settings: LineSettings;
+export interface PartitionLineDeps extends IdLineDeps {
+  readonly settings: { readonly deliveryTimeoutMs: number; readonly bufferBytes: number };
   readonly admission: Admission;
 }
 
 export interface PlainItem {
   record: NewRecord;
-  /** It waits for the calls with ids up to this serial, as the last of them has its key. */
-  afterSerial: number;
-}
-
-interface ItemWithId {
-  readonly record: DeduplicatedRecord;
-  listed?: ListedAppend;
+  /** Only once the partition has had a call with an id. */
+  place: KeyPlace | undefined;
 }
 
 /**
- * The calls that wait for one partition. Plain records go into batches, and records with
- * deduplication ids into a list of appends. Each kind keeps its order. As they take different
- * streams, a record leaves only when the earlier ones of the other kind with its key are settled.
+ * The calls that wait for one partition. Plain records go into batches, in the order of their calls.
+ * Records with deduplication ids have a line of their own.
  */
 export class PartitionLine implements Applicant {
   readonly #topic: TopicQueues;
@@ -41,17 +29,15 @@ export class PartitionLine implements Applicant {
   readonly #deps: PartitionLineDeps;
   readonly #onEmpty: () => void;
   readonly #plain = new Line<PlainItem>({
-    errorOf: ({ afterSerial }, closed) =>
-      closed ?? (this.#isHeld(afterSerial) ? this.#timedOut() : this.#noSpace()),
-    onEnded: () => this.#advanceSoon(),
+    errorOf: (_, closed) => closed ?? (this.#waitsForIds ? this.#ids!.timedOut() : this.#noSpace()),
+    onEnded: (item) => {
+      this.#leaveOrder(item);
+      this.#advanceSoon();
+    },
   });
-  /** Records with ids that wait for earlier plain ones. The keys in batches are not known. */
-  readonly #held = this.#lineWithIds();
-  readonly #listed = this.#lineWithIds();
-  readonly #list: AppendList;
-  /** By key, the calls with ids: how many there are, and the newest. */
-  readonly #ids = new Map<string, { count: number; lastSerial: number }>();
-  #isDraining = false;
+  #ids: IdLine | undefined;
+  /** Why the plain records could not go on at the last try. */
+  #waitsForIds = false;
   #isAdvanceDue = false;
 
   constructor(topic: TopicQueues, partition: number, deps: PartitionLineDeps, onEmpty: () => void) {
@@ -59,26 +45,27 @@ export class PartitionLine implements Applicant {
     this.#partition = partition;
     this.#deps = deps;
     this.#onEmpty = onEmpty;
-    this.#list = new AppendList(deps);
   }
 
   get hasIds(): boolean {
-    return this.#ids.size > 0;
+    return this.#ids?.isEmpty === false;
   }
 
   addPlain(call: Call, item: PlainItem): void {
-    const { key } = item.record;
-    if (key !== null && this.hasIds)
-      item.afterSerial = this.#ids.get(keyNameOf(key))?.lastSerial ?? 0;
+    this.#joinOrder(item);
     call.moveTo(this.#plain, item);
     if (this.#plain.size === 1) this.#deps.admission.apply(this);
   }
 
   addWithId(call: Call, record: DeduplicatedRecord): void {
-    const count = (this.#ids.get(record.keyName)?.count ?? 0) + 1;
-    this.#ids.set(record.keyName, { count, lastSerial: call.serial });
-    call.moveTo(this.#held, { record });
-    this.#releaseIds();
+    if (this.#ids === undefined) {
+      this.#ids = new IdLine(this.#topic, this.#deps, {
+        drain: () => this.#deps.admission.drain(this.#topic, this.#partition),
+        onEnded: () => this.#advanceSoon(),
+      });
+      for (const { item } of this.#plain) this.#joinOrder(item);
+    }
+    this.#ids.add(call, record);
   }
 
   admit(isItsTurn: boolean): 'done' | 'some' | 'none' {
@@ -86,69 +73,30 @@ export class PartitionLine implements Applicant {
     let bytes = 0;
     let call = this.#plain.first;
     const firstSerial = call?.serial ?? 0;
-    for (; call !== undefined && !this.#isHeld(call.item.afterSerial); call = this.#plain.first) {
-      const { record } = call.item;
+    for (; call !== undefined && !isHeld(call.item); call = this.#plain.first) {
+      const { item } = call;
       const hasMoved =
         bytes < this.#topic.batchBytes &&
-        admission.append(call, this.#topic, this.#partition, record, isItsTurn);
+        admission.append(call, this.#topic, this.#partition, item.record, isItsTurn);
       if (!hasMoved) break;
-      bytes += ProducerBatch.boundOf(record);
+      this.#leaveOrder(item);
+      bytes += ProducerBatch.boundOf(item.record);
     }
     if (bytes > 0) admission.appended(this.#topic, this.#partition, firstSerial);
-    this.#releaseIds();
+    this.#ids?.advance();
     if (call === undefined && !this.hasIds) this.#onEmpty();
-    if (call === undefined || this.#isHeld(call.item.afterSerial)) return 'done';
+    this.#waitsForIds = call !== undefined && isHeld(call.item);
+    if (call === undefined || this.#waitsForIds) return 'done';
     return bytes > 0 ? 'some' : 'none';
   }
 
-  #isHeld(afterSerial: number): boolean {
-    const oldest = this.#listed.first ?? this.#held.first;
-    return oldest !== undefined && oldest.serial <= afterSerial;
+  #joinOrder(item: PlainItem): void {
+    const { key } = item.record;
+    if (key !== null) item.place = this.#ids?.order.add(new KeyPlace(keyNameOf(key), 'plain'));
   }
 
-  /** Lists the records with ids whose earlier plain records are settled. */
-  #releaseIds(): void {
-    const { first, last } = this.#held;
-    if (first === undefined || this.#isDraining) return;
-    const upTo = Math.min(last!.serial, this.#plain.first?.serial ?? Number.POSITIVE_INFINITY);
-    if (first.serial > upTo) return;
-    const drained = this.#deps.admission.drain(this.#topic, this.#partition);
-    if (drained === undefined) {
-      this.#listUpTo(upTo);
-      return;
-    }
-    this.#isDraining = true;
-    void drained.then(() => {
-      this.#isDraining = false;
-      this.#listUpTo(upTo);
-      this.#releaseIds();
-    });
-  }
-
-  #listUpTo(serial: number): void {
-    for (const call of this.#held) {
-      if (call.serial > serial) return;
-      const { item } = call.moveTo(this.#listed, call.item);
-      item.listed = this.#list.add(item.record.appendable(this.#metadata), (outcome) => {
-        if (outcome instanceof VarveError) call.reject(this.#errorOf(item, outcome));
-        else call.resolve(this.#metadataOf(item.record, outcome));
-      });
-    }
-  }
-
-  readonly #metadata = () => this.#topic.metadata;
-
-  #lineWithIds(): Line<ItemWithId> {
-    return new Line<ItemWithId>({
-      errorOf: (item, closed) => this.#errorOf(item, closed ?? this.#timedOut()),
-      // Without its retry, an attempt that lingers at a broker could be stored after later records.
-      keeps: ({ listed }) => listed?.mayBeStored === true,
-      onEnded: ({ record: { keyName }, listed }) => {
-        if (listed !== undefined) this.#list.withdraw(listed);
-        if (--this.#ids.get(keyName)!.count === 0) this.#ids.delete(keyName);
-        this.#advanceSoon();
-      },
-    });
+  #leaveOrder({ place }: PlainItem): void {
+    if (place !== undefined) this.#ids!.order.remove(place);
   }
 
   #advanceSoon(): void {
@@ -160,27 +108,11 @@ export class PartitionLine implements Applicant {
     });
   }
 
-  #metadataOf(record: DeduplicatedRecord, response: KeyAppended): RecordMetadata {
-    const { name: topic, metadata } = this.#topic;
-    const { endOffset, timestampMs = -1, duplicate } = response;
-    const partition = record.partitionIn(metadata);
-    return { topic, partition, offset: endOffset - 1, timestampMs, duplicate };
-  }
-
-  #errorOf({ record, listed }: ItemWithId, cause: VarveError): VarveError {
-    return record.errorOf(cause, listed?.mayBeStored === true, this.#topic.metadata);
-  }
-
-  #timedOut(): VarveError {
-    const cause = this.#list.lastError;
-    const why = cause === undefined ? '' : `; the last error was: ${cause.message}`;
-    const message = `a send to ${this.#topic.name} has not succeeded within ${this.#deps.settings.deliveryTimeoutMs} ms (deliveryTimeoutMs)${why}`;
-    return new VarveError('DELIVERY_TIMEOUT', message, { cause, retriable: true });
-  }
-
   #noSpace(): VarveError {
     const { deliveryTimeoutMs, bufferBytes } = this.#deps.settings;
     const message = `no room for a record to ${this.#topic.name} within ${deliveryTimeoutMs} ms: ${bufferBytes} bytes (bufferBytes) wait to be delivered`;
     return new VarveError('BUFFER_FULL', message, { retriable: true });
   }
 }
+
+const isHeld = ({ place }: PlainItem): boolean => place?.isFree === false;

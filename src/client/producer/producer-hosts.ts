@@ -4,6 +4,8 @@ import type { ProducerHost } from './outbox.ts';
 
 /** So many idle producers of a client keep their streams, in case they send again soon. */
 const MAX_IDLE = 128;
+/** And so many more that have come back after a rest, as those do that a program keeps for tenants. */
+const MAX_RETURNED = 1_024;
 /** A client that makes this many producers within this time is warned. */
 const TOO_MANY = { count: 200, ms: 600_000 };
 
@@ -13,6 +15,7 @@ export class ProducerHosts {
   readonly #logger: Logger;
   /** The one that has been idle longest comes first. */
   readonly #idle = new Set<() => void>();
+  readonly #returned = new Set<() => void>();
   #made = { count: 0, sinceMs: Number.NEGATIVE_INFINITY };
 
   constructor(clock: Clock, logger: Logger) {
@@ -30,16 +33,16 @@ export class ProducerHosts {
         wakes++;
       },
       onIdle: (rest) => {
-        // One that has come back is kept by its program, for example for a tenant.
-        if (wakes > 1) return;
-        this.#idle.delete(rest);
-        if (this.#idle.add(rest).size <= MAX_IDLE) return;
-        const [oldest] = this.#idle;
-        this.#idle.delete(oldest!);
+        const [idle, most] = wakes > 1 ? [this.#returned, MAX_RETURNED] : [this.#idle, MAX_IDLE];
+        idle.delete(rest);
+        if (idle.add(rest).size <= most) return;
+        const [oldest] = idle;
+        idle.delete(oldest!);
         oldest!();
       },
       onRest: (rest) => {
         this.#idle.delete(rest);
+        this.#returned.delete(rest);
         drop();
       },
     };

@@ -101,7 +101,8 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   #signalOf(call: string, options: SendOptions | undefined): AbortSignal | undefined {
     // `records.map(producer.send)` and its like pass an index.
     if (typeof options === 'object') this.#unknown.check(call, options, { signal: true });
-    return options?.signal;
+    // `fetch` takes null, so programs pass it on.
+    return options?.signal ?? undefined;
   }
 
   #change(
@@ -113,7 +114,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     try {
       if (this.#closing.hasBegun) throw closedError('producer');
       if (typeof options === 'object') onlyKnown(call, options, { signal: true });
-      const signal = options?.signal;
+      const signal = options?.signal ?? undefined;
       signal?.throwIfAborted();
       const topic = topicName(given?.topic);
       const entry = entryFor(topic);

@@ -40,7 +40,7 @@ export const plainWrite = (record: NewRecord, partition: number): Write => ({
   kind: 'plain',
   record,
   partition,
-  afterSerial: 0,
+  place: undefined,
 });
 
 /**
@@ -76,7 +76,10 @@ export class TopicLine {
 
   /** Nothing of the topic is unsettled here or in a batch. */
   get isIdle(): boolean {
-    return this.#isEmpty && !this.#topic?.unsettled.some((count) => count > 0);
+    return (
+      this.#isEmpty &&
+      !this.#deps.accumulator.topic(this.#name)?.unsettled.some((count) => count > 0)
+    );
   }
 
   /**
@@ -115,8 +118,13 @@ export class TopicLine {
   /** Applies new metadata. */
   refresh(): void {
     const known = this.#deps.metadata.topic(this.#name);
-    // A recreated topic may have fewer partitions. The sender fails the batches of the others.
-    if (known !== undefined && this.#topic !== undefined) this.#learn(known);
+    if (this.#topic === undefined) return;
+    if (known !== undefined) this.#learn(known);
+    // It may come back with another number of partitions, so new calls must not pick one yet.
+    else {
+      this.#topic = undefined;
+      this.#advanceSoon();
+    }
   }
 
   get #isEmpty(): boolean {

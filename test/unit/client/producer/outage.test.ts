@@ -3,6 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { expect, test, vi } from 'vitest';
 import { partitionForKey } from '../../../../src/client/main.ts';
 import { ProducerBatch } from '../../../../src/client/producer/producer-batch.ts';
+import { ProducerHosts } from '../../../../src/client/producer/producer-hosts.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { anotherClient, clientWorld } from '../../../support/client-world.ts';
 import { numbers } from '../../../support/numbered-values.ts';
@@ -62,6 +63,93 @@ test.for(Object.keys(kinds))('%s lets go of an aborted call during an outage', a
   for (const key of numbers(0, 100)) await sendOnce(key);
   await pass(1);
   expect(await held(refs)).toBeLessThan(5);
+});
+
+const keyed = {
+  'a put': (table, key, options) => table.put(key, 'x', options),
+  'a put behind one that stays': (table, _, options) => table.put('stays', 'x', options),
+  'a delete behind a list': (table, _, options) => table.delete('listed', options),
+  'a get': (table, key, options) => table.get(key, options),
+};
+
+test.for(Object.keys(keyed))('%s is let go when it is aborted during an outage', async (kind) => {
+  const { client, cluster, pass, run } = await open();
+  await run(client.admin().createTable('table'));
+  const table = client.table('table', { key: 'string', value: 'string' });
+  await run(table.put('first', 'x'));
+  for (const id of [2, 1]) await cluster.killNode(id);
+  const isListed = kind.endsWith('list');
+  const puts = isListed ? ['listed', 'listed'] : ['stays'];
+  const first = new AbortController();
+  for (const [at, key] of puts.entries())
+    void codeOf(table.put(key, 'x', isListed && at === 0 ? { signal: first.signal } : {}));
+  first.abort();
+  const refs = [];
+  const callOnce = async (key: string) => {
+    const [abort, reason] = [new AbortController(), new Error('enough')];
+    refs.push(new WeakRef(abort.signal), new WeakRef(reason));
+    void codeOf(keyed[kind](table, key, { signal: abort.signal }));
+    await pass(20);
+    abort.abort(reason);
+  };
+  for (const key of numbers(0, 100)) await callOnce(key);
+  await pass(1);
+  expect(await held(refs)).toBeLessThan(5);
+});
+
+test.for(Object.keys(kinds))('%s takes a signal of null as none', async (kind) => {
+  const { client, run } = await open();
+  const record = { topic: 't', key: 'k', value: 'x' };
+  const sent = kinds[kind](client.producer(), record, { signal: null });
+  expect(await run(codeOf(sent))).toBe('OK');
+});
+
+test('a plain record behind one with an id does not blame the buffer', async () => {
+  const { producer, cluster, run } = await open({ deliveryTimeoutMs: 5_000 });
+  for (const id of [2, 1]) await cluster.killNode(id);
+  const record = { topic: 't', key: 'k', value: 'x' };
+  void codeOf(producer.send({ ...record, deduplicationId: 'x' }));
+  expect(await run(codeOf(producer.send(record)))).toBe('DELIVERY_TIMEOUT');
+});
+
+test.for([
+  ['with ids, to an older broker', false, () => true],
+  ['with ids', true, () => true],
+  ['with and without ids', true, (at) => at % 2 === 0],
+])('another key passes the import of one key %s', async ([, hasOrderedAppends, hasId]) => {
+  const { producer, wire, run } = await open();
+  wire.hasOrderedAppends = hasOrderedAppends;
+  const [key, other] = [...'abcdefgh'].filter((each) => partitionForKey(each, 2) === 0);
+  for (let at = 0; at < 5_000; at++)
+    void codeOf(
+      producer.send({
+        topic: 't',
+        key,
+        value: 'x',
+        ...(hasId(at) && { deduplicationId: `${at}` }),
+      }),
+    );
+  const sent = producer.send({ topic: 't', key: other, value: 'x', deduplicationId: 'x' });
+  expect((await run(sent)).offset).toBeLessThan(100);
+  await run(producer.close({ signal: AbortSignal.abort() }));
+});
+
+test('all partitions of a deleted topic fail together, and its successor gets keys where they belong', async () => {
+  const { client, producer, run, pass, elapsedMs } = await open();
+  const [admin, keys] = [client.admin(), [...'abcdefgh']];
+  const sendAll = () => keys.map((key) => producer.send({ topic: 't', key, value: 'x' }));
+  await run(admin.deleteTopic('t'));
+  await pass(100);
+  const startMs = elapsedMs();
+  const codes = await run(Promise.all(sendAll().map(codeOf)));
+  expect(new Set(codes)).toEqual(new Set(['UNKNOWN_TOPIC_OR_PARTITION']));
+  expect(elapsedMs() - startMs).toBeLessThan(5_000);
+  await run(admin.createTopic({ name: 't', partitionCount: 5 }));
+  await pass(500);
+  const stored = await run(Promise.all(sendAll()));
+  expect(stored.map(({ partition }) => partition)).toEqual(
+    keys.map((key) => partitionForKey(key, 5)),
+  );
 });
 
 test('aborted sends with ids are not stored after the outage, but for one that had left', async () => {
@@ -273,6 +361,23 @@ test('a producer for each request gets a warning, holds few streams and is colle
   ]);
   await world.pass(31_000);
   expect(await held(refs)).toBeLessThan(3);
+});
+
+test('producers that come back after a rest hold a limited number of streams, too', () => {
+  const hosts = new ProducerHosts({ monotonicMs: () => 0 }, recordingLogger([]));
+  let awake = 0;
+  for (let count = 0; count < 3_000; count++) {
+    const host = hosts.add(
+      () => awake++,
+      () => awake--,
+    );
+    const rest = () => host.onRest(rest);
+    host.onWake();
+    rest();
+    host.onWake();
+    host.onIdle(rest);
+  }
+  expect(awake).toBe(1_024);
 });
 
 test('closing the client also closes a producer that rests', async () => {

@@ -4,6 +4,7 @@ import type { Caller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { rpcStatusOf } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
+import { type ItemMemory, PoolShare } from './item-memory.ts';
 import { Throttle } from './throttle.ts';
 
 /** The responses of one turn share a message of about this size. */
@@ -15,6 +16,10 @@ const MESSAGE_BYTES = 1024 * 1024;
  */
 const ITEMS_PER_TURN = 64;
 
+/** Measured: what an item's objects take beyond `bytesOf`, and what it needs while it runs. */
+const DECODED_BYTES = 400;
+const RUNNING_BYTES = 5_000;
+
 /** What a read costs is known only afterwards, so few run at a time under a quota. */
 const READS_UNDER_QUOTA = 2;
 
@@ -24,6 +29,7 @@ export interface ItemStreamDeps {
   readonly broker: BrokerApi;
   readonly caller: Caller;
   readonly maxUnansweredBytes: number;
+  readonly memory: ItemMemory;
 }
 
 interface ItemWait {
@@ -53,7 +59,7 @@ export interface ItemService<Request, Item, Result, Response> {
 /**
  * A stream whose requests carry independent items, each with one response. Its memory is bounded:
  * it reads no request while too much is unanswered, and runs no item while the client does not read
- * its responses, or is over its quota.
+ * its responses, or is over its quota. It refuses the items beyond its share of the node's memory.
  */
 export class ItemStream<Request, Item, Result, Response> implements TypedStreamEvents<Request> {
   readonly #service: ItemService<Request, Item, Result, Response>;
@@ -62,6 +68,11 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
   readonly #throttle: Throttle;
   readonly #waits = new Set<ItemWait>();
   readonly #ready: Item[] = [];
+  /** The items that are ready or run. Parked ones count in the node's state. */
+  readonly #held: PoolShare;
+  readonly #runningShare: PoolShare;
+  /** Set while the items of a request that did not fit are worked off. */
+  #overload: ApiError | undefined;
   #responses: Result[] = [];
   #responseBytes = 0;
   #running = 0;
@@ -83,6 +94,8 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
     this.#service = service;
     this.#stream = stream;
     this.#deps = deps;
+    this.#held = new PoolShare(deps.memory.unanswered);
+    this.#runningShare = new PoolShare(deps.memory.running);
     const key = service.read === undefined ? 'producer_byte_rate' : 'consumer_byte_rate';
     this.#throttle = new Throttle(
       deps.caller,
@@ -131,13 +144,22 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
     this.#isClosed = true;
     this.#throttle.close();
     for (const wait of this.#waits) wait.cancel();
+    for (const item of this.#ready.splice(0)) this.#held.add(-this.#heapOf(item));
+  }
+
+  #heapOf(item: Item): number {
+    return this.#service.bytesOf(item) + DECODED_BYTES;
   }
 
   #admit(item: Item): void {
     try {
       const wait = this.#service.wait?.(item);
-      if (wait === undefined) this.#ready.push(item);
-      else void this.#park(item, wait);
+      if (wait !== undefined) void this.#park(item, wait);
+      else if (this.#held.tryTake(this.#heapOf(item))) this.#ready.push(item);
+      else {
+        this.#overload ??= overloaded();
+        this.#failed(item, this.#overload);
+      }
     } catch (error) {
       this.#failed(item, error);
     }
@@ -147,6 +169,8 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
     this.#waits.add(wait);
     try {
       await wait.ended.finally(() => this.#waits.delete(wait));
+      if (this.#isClosed) return;
+      this.#held.add(this.#heapOf(item));
       this.#ready.push(item);
     } catch (error) {
       this.#failed(item, error);
@@ -168,6 +192,8 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
       this.#failed(item, error);
     }
     this.#running--;
+    this.#runningShare.add(-RUNNING_BYTES);
+    this.#held.add(-this.#heapOf(item));
     this.#proceed();
   }
 
@@ -205,25 +231,23 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
     if (this.#ready.length === 0) return;
     const { concurrency, read } = this.#service;
     const isLimited = read !== undefined && Number.isFinite(this.#throttle.sliceBytes);
-    const free = Math.min(
-      (isLimited ? READS_UNDER_QUOTA : concurrency) - this.#running,
-      this.#share,
-    );
-    if (free <= 0 || this.#throttle.isWaiting) return;
-    const items = this.#ready.splice(0, free);
-    this.#share -= items.length;
-    for (const [at, item] of items.entries()) {
-      void this.#run(item);
-      if (!this.#throttle.isWaiting) continue;
-      this.#ready.unshift(...items.slice(at + 1));
-      break;
+    const most = isLimited ? READS_UNDER_QUOTA : concurrency;
+    while (
+      this.#ready.length > 0 &&
+      this.#share > 0 &&
+      this.#running < most &&
+      !this.#throttle.isWaiting &&
+      this.#runningShare.tryTake(RUNNING_BYTES)
+    ) {
+      if (--this.#share === 0) this.#deps.timers.nextTurn(this.#nextShare);
+      void this.#run(this.#ready.shift()!);
     }
-    if (this.#share > 0) return;
-    this.#deps.timers.nextTurn(() => {
-      this.#share = ITEMS_PER_TURN;
-      this.#proceed();
-    });
   }
+
+  readonly #nextShare = (): void => {
+    this.#share = ITEMS_PER_TURN;
+    this.#proceed();
+  };
 
   /** Runs what may run, and pauses, resumes or ends the stream. */
   #proceed(): void {
@@ -234,8 +258,10 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
       end instanceof ApiError &&
       (end.error !== Errors.BROKER_STOPPING || this.#throttle.isWaiting)
     )
-      for (const item of this.#ready.splice(0))
+      for (const item of this.#ready.splice(0)) {
+        this.#held.add(-this.#heapOf(item));
         this.#respond(item, this.#service.refused(item, end));
+      }
     if (this.#keepsUp) this.#runReady();
     if (this.#end !== undefined && this.#unanswered === 0 && this.#responses.length === 0) {
       this.#isClosed = true;
@@ -243,7 +269,10 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
       else this.#stream.fail(rpcStatusOf(this.#end));
       return;
     }
+    // A refused request must be decoded, too, which takes time from those that are served.
+    if (this.#held.isEmpty) this.#overload = undefined;
     const mustPause =
+      this.#overload !== undefined ||
       this.#end instanceof ApiError ||
       !this.#keepsUp ||
       this.#unansweredBytes >= this.#deps.maxUnansweredBytes;
@@ -253,3 +282,9 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
     else this.#stream.resume();
   }
 }
+
+const overloaded = (): ApiError =>
+  new ApiError(
+    Errors.BROKER_OVERLOADED,
+    'the unanswered appends and reads of this stream take its share of queued.max.request.bytes; repeat this one, and send fewer at once',
+  );

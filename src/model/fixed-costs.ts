@@ -12,6 +12,8 @@ export const FIXED_BYTES = {
   connection: 7_000,
   /** One partition that a streaming fetch reads. */
   position: 500,
+  /** A long poll for one key. */
+  keyWait: 5_000,
 } as const;
 
 const MIB = 1024 ** 2;

@@ -20,6 +20,10 @@ export const MEMORY_SHARES = {
    * keep the calls that wait for memory from ever going on.
    */
   unreadRequests: 0.75,
+  /** Beside the limit, for the decoded appends and reads by key of all streams. */
+  unansweredItems: 0.5,
+  /** Beside the limit, for the promises and look-ups of those that run. */
+  runningItems: 0.5,
   /** One read of a fetch stream. */
   streamRead: 0.125,
   /** The most that one request to schedule records counts for. */

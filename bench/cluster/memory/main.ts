@@ -4,7 +4,7 @@ import { type Client, connect } from '../../../src/client/main.ts';
 import { sleep } from '../../load/clock.ts';
 import { ClusterNodes, ENTRY } from '../nodes.ts';
 import { loopback } from '../wires.ts';
-import { bufferedClients } from './clients.ts';
+import { bufferedClients, burstsOfAppends } from './clients.ts';
 import { groups, schedules, transactionalIds } from './coordinators.ts';
 import { emptyQueues } from './empty-queues.ts';
 import { keyIndexes, segmentIndexes } from './indexes.ts';
@@ -22,6 +22,7 @@ export const STATE_LOADS: Readonly<Record<string, StateLoad>> = {
   schedules,
   producers: shortProducers,
   clients: bufferedClients,
+  appends: burstsOfAppends,
   'key-indexes': keyIndexes,
   'segment-indexes': segmentIndexes,
 };

@@ -9,13 +9,17 @@ import { BatchBuilder } from '../../records/batch-builder.ts';
 import type { KeyAppend, KeyAppended, KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { MemoryBudget } from '../limits/memory-budget.ts';
 import type { PartitionMeters } from '../monitoring/partition-meters.ts';
-import { ITEM_OVERHEAD_BYTES } from '../produce/produce.ts';
 import type { AppendTurn } from './append-turn.ts';
 import { checkDeduplicated, findOriginal } from './deduplication.ts';
 import { idBytes, type KeyDeps, KeyedPartition } from './keyed-partition.ts';
 import { byKey, type PlacedRecord, readAppend, versionsOf } from './stored-records.ts';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
+/**
+ * A smaller batch is covered by what its stream charges for a running append. So requests that are
+ * still arriving cannot keep the many small appends of an accepted one from finishing.
+ */
+const CHARGED_FROM_BYTES = 512;
 
 export interface AppendDeps extends KeyDeps {
   readonly memory: MemoryBudget;
@@ -58,8 +62,8 @@ export async function appendToKeys(
   const idKeys = id === undefined ? [] : distinctKeys(records);
   const nowMs = deps.clock.wallMs();
   const batch = batchOf(records, id, nowMs);
-  const bytes = 2 * batch.length + ITEM_OVERHEAD_BYTES;
-  if (!deps.memory.tryTake(bytes)) throw new ApiError(Errors.BROKER_OVERLOADED);
+  const bytes = batch.length < CHARGED_FROM_BYTES ? 0 : 2 * batch.length;
+  if (bytes > 0 && !deps.memory.tryTake(bytes)) throw new ApiError(Errors.BROKER_OVERLOADED);
   try {
     // For each of `idKeys`, an entry of the id that is forgotten, or that of a write to other keys.
     const dismissed: Pointer[] = [];

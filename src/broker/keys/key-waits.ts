@@ -1,6 +1,10 @@
 import { offsetOf } from '../../log/derived/keys/entries.ts';
-import { ApiError } from '../../model/errors.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { FIXED_BYTES } from '../../model/fixed-costs.ts';
 import type { Offset } from '../../model/ids.ts';
+import { StateAccount } from '../../model/state-account.ts';
+import type { StateBudget } from '../../model/state-budget.ts';
+import { STATE_STEPS } from '../../model/state-steps.ts';
 import type { LeaderRole } from '../../replication/leader-role.ts';
 import type { KeyRead } from '../../rpc/generated/varve/v1/key.ts';
 import { type KeyDeps, KeyedPartition } from './keyed-partition.ts';
@@ -22,12 +26,21 @@ export class KeyWaits {
   readonly #deps: KeyDeps;
   /** All waits of a partition share one subscription, as each append visits every subscription. */
   readonly #byLeader = new WeakMap<LeaderRole, Set<() => void>>();
+  readonly #memory: StateAccount;
+  #count = 0;
 
-  constructor(deps: KeyDeps) {
+  constructor(deps: KeyDeps & { readonly stateBudget: StateBudget }) {
     this.#deps = deps;
+    this.#memory = new StateAccount(deps.stateBudget, 'key-subscriptions', '');
   }
 
+  /** @throws ApiError if the node has no memory for it */
   begin(read: KeyRead): KeyWait {
+    if (this.#memory.hasReached(STATE_STEPS.refuseClients)) {
+      const detail = this.#memory.whyRefused('another subscription to a key', 'follow fewer keys');
+      throw new ApiError(Errors.BROKER_OVERLOADED, detail);
+    }
+    this.#resize(1);
     const waitMs = Math.min(read.maxWaitMs, MAX_WAIT_MS);
     const { promise: over, resolve: cancel } = Promise.withResolvers<true>();
     const end = (): void => cancel(true);
@@ -37,8 +50,16 @@ export class KeyWaits {
         // The read that follows meets the same error, and reports it.
         if (!(error instanceof ApiError)) throw error;
       })
-      .finally(() => timer.cancel());
+      .finally(() => {
+        timer.cancel();
+        this.#resize(-1);
+      });
     return { ended, cancel: end };
+  }
+
+  #resize(by: number): void {
+    this.#count += by;
+    this.#memory.charge(this.#count * FIXED_BYTES.keyWait);
   }
 
   async #wait(read: KeyRead, waitMs: number, over: Promise<true>, end: () => void): Promise<void> {

@@ -11,7 +11,7 @@ import { APPENDS, type Attempt, KeyStream } from './key-stream.ts';
 
 /** The most appends that one attempt looks at. */
 const MAX_WINDOW = 4_096;
-/** After a failure an attempt has one append. Each success multiplies that number. */
+/** After a failure an attempt has as many appends as got through. Each success multiplies that number. */
 const WINDOW_GROWTH = 8;
 
 /** An append without conditions, to one key. */
@@ -169,8 +169,11 @@ export class AppendList {
   async #attempt(stream: KeyStream, first: KeyAppend): Promise<VarveError | undefined> {
     const sent = this.#send(stream, first);
     const errors = await Promise.all(sent.map((listed) => this.#conclude(listed)));
-    const mustRepeat = sent.some(({ link }) => link !== undefined);
-    this.#window = mustRepeat ? 1 : Math.min(MAX_WINDOW, this.#window * WINDOW_GROWTH);
+    const settled = sent.filter(({ link }) => link === undefined).length;
+    this.#window =
+      settled < sent.length
+        ? Math.max(1, settled)
+        : Math.min(MAX_WINDOW, this.#window * WINDOW_GROWTH);
     return errors.find((error) => error !== undefined);
   }
 

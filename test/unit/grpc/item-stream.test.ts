@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { itemMemoryOf } from '../../../src/grpc/item-memory.ts';
 import { ItemStream } from '../../../src/grpc/item-stream.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
 
@@ -14,7 +15,12 @@ test('a large request begins 64 items in each turn, and answers each once', asyn
   };
   const stream = { send: (responses) => answered.push(...responses) > 0 };
   const broker = { quotas: { charge: () => 0 } };
-  const deps = { broker, timers: { nextTurn: (fn) => turns.push(fn) }, maxUnansweredBytes: 1_000 };
+  const deps = {
+    broker,
+    memory: itemMemoryOf(1e8),
+    timers: { nextTurn: (fn) => turns.push(fn) },
+    maxUnansweredBytes: 1_000,
+  };
   const items = Array.from({ length: 150 }, (_, item) => item);
   new ItemStream(service, stream, deps).onMessage(items);
   for (const count of [64, 128, 150]) {
@@ -43,11 +49,92 @@ test('an item that has not begun when its login ends is refused', async () => {
     pause() {},
   };
   const broker = { quotas: { charge: () => 0 } };
-  const deps = { broker, timers: { nextTurn: (fn) => turns.push(fn) }, maxUnansweredBytes: 1_000 };
+  const deps = {
+    broker,
+    memory: itemMemoryOf(1e8),
+    timers: { nextTurn: (fn) => turns.push(fn) },
+    maxUnansweredBytes: 1_000,
+  };
   const items = new ItemStream(service, stream, deps);
   items.onMessage([1, 2, 3]);
   items.shutdown(new ApiError(Errors.SASL_AUTHENTICATION_FAILED));
   await new Promise(setImmediate);
   for (const turn of turns.splice(0)) turn();
   expect(answered.sort()).toEqual(['done', 'refused', 'refused']);
+});
+
+/** Streams of one node whose items run until the test finishes them. An item takes 1,000 bytes. */
+function crowd(limitBytes: number) {
+  const memory = itemMemoryOf(limitBytes);
+  const [turns, running] = [[], []];
+  const service = {
+    concurrency: Number.POSITIVE_INFINITY,
+    bytesOf: () => 600,
+    sizeOf: () => 1,
+    itemsOf: (count) => Array(count).fill({}),
+    responseOf: (responses) => responses,
+    run: () => new Promise((resolve) => running.push(() => resolve('done'))),
+    refused: (_, { error }) => error.name,
+  };
+  const broker = { quotas: { charge: () => 0 }, refusals: { note() {} } };
+  const deps = {
+    broker,
+    memory,
+    timers: { nextTurn: (fn) => turns.push(fn) },
+    maxUnansweredBytes: 1e9,
+  };
+  const settle = async () => {
+    do {
+      for (const turn of turns.splice(0)) turn();
+      await new Promise(setImmediate);
+    } while (turns.length > 0);
+  };
+  return {
+    memory,
+    running,
+    settle,
+    open(count: number) {
+      const seen = { done: 0, BROKER_OVERLOADED: 0, isPaused: false };
+      const stream = new ItemStream(
+        service,
+        {
+          send: (responses) => responses.map((each) => seen[each]++).length > 0,
+          pause: () => Object.assign(seen, { isPaused: true }),
+          resume: () => Object.assign(seen, { isPaused: false }),
+        },
+        deps,
+      );
+      stream.onMessage(count);
+      return { stream, seen };
+    },
+    async finishAll() {
+      for (await settle(); running.length > 0; await settle())
+        for (const finish of running.splice(0)) finish();
+    },
+  };
+}
+
+test('the items of all streams stay within the memory of the node, and a late stream gets some', async () => {
+  const { open, settle, finishAll, running, memory } = crowd(4e6);
+  const streams = Array.from({ length: 20 }, () => open(1_500));
+  const late = open(10);
+  await settle();
+  const refused = streams.reduce((sum, { seen }) => sum + seen.BROKER_OVERLOADED, 0);
+  expect(30_000 - refused).toBeLessThan(2_000 + 20 * 17);
+  expect(running.length).toBeLessThan(400 + 21 * 4);
+  expect(streams.every(({ seen }) => seen.isPaused)).toBe(true);
+  await finishAll();
+  expect(late.seen).toEqual({ done: 10, BROKER_OVERLOADED: 0, isPaused: false });
+  for (const { seen } of streams)
+    expect([seen.done + seen.BROKER_OVERLOADED, seen.isPaused]).toEqual([1_500, false]);
+  expect(memory).toEqual(itemMemoryOf(4e6));
+});
+
+test('a stream that closes gives back the memory of its items', async () => {
+  const { open, settle, finishAll, memory } = crowd(4e6);
+  const { stream } = open(900);
+  await settle();
+  stream.onClose();
+  await finishAll();
+  expect(memory).toEqual(itemMemoryOf(4e6));
 });

@@ -44,6 +44,30 @@ test('readers count, and a new one waits while they fill the node', async () => 
   expect(heap.heldBytes('read-positions')).toBe(0);
 });
 
+test('subscriptions to keys count, and a new one waits while they fill the node', async () => {
+  const { client, run, pass, heap, fill } = await nodeWith('key-subscriptions');
+  await run(client.admin().createEventStore('e'));
+  const store = client.eventStore('e', { value: 'string' });
+  const [seen, stop] = [[], new AbortController()];
+  const follow = async (key) => {
+    for await (const _ of store.subscribe(key, { signal: stop.signal })) seen.push(key);
+  };
+  follow('a').catch(() => {});
+  await pass(1_000);
+  expect(heap.heldBytes('key-subscriptions')).toBe(5_000);
+  fill(41);
+  follow('b').catch(() => {});
+  await pass(1_000);
+  expect(heap.heldBytes('key-subscriptions')).toBe(41 * MIB + 5_000);
+  await run(Promise.all(['a', 'b'].map((key) => store.append(key, ['v'], { expected: 'any' }))));
+  fill(0);
+  await pass(5_000);
+  expect(seen.sort()).toEqual(['a', 'b']);
+  stop.abort();
+  await pass(30_000);
+  expect(heap.heldBytes('key-subscriptions')).toBe(0);
+});
+
 test('aborts that fill the node stop new transactions, and no open one', async () => {
   const { client, run, fill } = await nodeWith('aborts');
   const producer = client.producer({

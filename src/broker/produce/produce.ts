@@ -38,8 +38,10 @@ export interface ProduceResult {
   readonly invalidRecords?: readonly number[] | undefined;
 }
 
-/** The memory that the unanswered batches of one partition take beside their bytes. */
+/** What an entry of a request counts beside its bytes, so that many small ones meet the limits, too. */
 export const ITEM_OVERHEAD_BYTES = 512;
+/** Measured: the objects of a request and of each item, while they wait for their commit. */
+const WAITING_BYTES = { request: 1_700, item: 1_000 };
 /** The append ends before the call of the broker that has asked for it. */
 const OWN_OPTIONS = { acks: 'all', timeoutMs: 4_000 } as const;
 
@@ -110,8 +112,8 @@ export class Produce {
     const batchIds = options.pipelinesFirst
       ? items.map((item) => this.#firstBatches.arrived(item, firstOfProducer(item.records)))
       : [];
-    let bytes = 0;
-    for (const item of items) bytes += item.records.length + ITEM_OVERHEAD_BYTES;
+    let bytes = WAITING_BYTES.request;
+    for (const item of items) bytes += item.records.length + WAITING_BYTES.item;
     const { budget } = this.#deps;
     if (!budget.tryTake(bytes)) {
       const detail = `requests of ${budget.usedBytes} bytes are being worked on, ${budget.limitBytes} are allowed`;

@@ -102,6 +102,8 @@ export const PART_BYTES = 64;
  * leader.
  */
 export const BROKER_TIMEOUT_MS = 5_000;
+/** A stream whose items were refused sends at least so many at a time, and one more for every eighth response. */
+const AFTER_OVERLOAD = { leastSent: 16, growth: 1 / 8 };
 const MESSAGE_BYTES = 1024 * 1024;
 const WITHDRAWALS_IN_A_MESSAGE = 1_000;
 
@@ -174,6 +176,8 @@ export class KeyStream implements TypedStreamEvents<unknown> {
    */
   #abandonedBytes = 0;
   readonly #onAbandoned: ((growth: number) => void) | undefined;
+  /** Follows what the broker takes. Refused items would cost both sides a retry each. */
+  #maxSent: number;
   #mayWrite = true;
   #isFlushDue = false;
   #isClosed = false;
@@ -186,6 +190,7 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   ) {
     this.#onAbandoned = onAbandoned;
     this.kind = kind;
+    this.#maxSent = kind.maxSent;
     this.nodeId = to.nodeId;
     this.#env = env;
     this.#name = to.name;
@@ -258,6 +263,7 @@ export class KeyStream implements TypedStreamEvents<unknown> {
       const attempt = this.#sent.remove(result.correlationId);
       if (attempt !== undefined) this.#forget(attempt);
       attempt?.settle(result);
+      if (this.kind.waitMs === 0) this.#adapt(result);
     }
     if (this.#unsent.size > 0) this.#flushSoon();
   }
@@ -279,6 +285,13 @@ export class KeyStream implements TypedStreamEvents<unknown> {
       error ??= errorOfStatus(status, this.#name);
       attempt.settle(error);
     }
+  }
+
+  #adapt({ error }: KeyResult): void {
+    this.#maxSent =
+      error?.name === 'BROKER_OVERLOADED'
+        ? Math.max(AFTER_OVERLOAD.leastSent, this.#sent.size)
+        : Math.min(this.kind.maxSent, this.#maxSent + AFTER_OVERLOAD.growth);
   }
 
   #forget(attempt: Attempt): void {
@@ -323,7 +336,7 @@ export class KeyStream implements TypedStreamEvents<unknown> {
       const { call, isAwaited } = next;
       const { order } = call;
       const isFull =
-        this.#sent.size >= this.kind.maxSent ||
+        this.#sent.size >= this.#maxSent ||
         items.length === this.kind.maxItems ||
         (items.length > 0 && bytes + (order?.list ?? call).bytes > this.messageBytes);
       const isInList = order !== undefined && order.list === list?.of;

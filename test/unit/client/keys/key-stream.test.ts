@@ -59,3 +59,21 @@ test('an item whose call has ended counts until it is answered, left out or cut 
   stream.abandon('over');
   expect(counts).toEqual([0, 100, 120, 123, 120, 20, 0]);
 });
+
+test('after refusals a stream sends as many items as the broker has taken, and slowly more', () => {
+  const [turns, sent] = [[], []];
+  const env = { clock: { monotonicMs: () => 0 }, timers: { nextTurn: (work) => turns.push(work) } };
+  const request = { encode: ({ appends }) => sent.push(...appends) };
+  const to = { nodeId: 1, channel: { stream: () => ({ send: () => true }) }, maxMessageBytes: 1e6 };
+  const stream = new KeyStream({ ...APPENDS, method: { path: '', request } }, env, to);
+  const sendMany = () => {
+    for (let i = 0; i < 1_000; i++) stream.send({ item: {}, bytes: 1, isInDoubt: false });
+    turns.pop()();
+  };
+  sendMany();
+  const error = { name: 'BROKER_OVERLOADED' };
+  stream.onMessage({ appends: sent.splice(80).map((item) => ({ ...item, error })) });
+  stream.onMessage({ appends: sent.splice(0) });
+  sendMany();
+  expect(sent).toHaveLength(90);
+});

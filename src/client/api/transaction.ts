@@ -55,9 +55,12 @@ export interface TransactionalProducer<
    * Calls `work` once, in a transaction. Commits when it has returned and all its writes are
    * stored, and returns its result. Aborts when it throws or a write fails, and rejects with that
    * error. Only OUTCOME_UNKNOWN leaves open whether the transaction is committed. Calls that
-   * overlap take turns.
+   * overlap take turns. The signal aborts it at once, with OUTCOME_UNKNOWN if the commit has begun.
    */
-  transaction<T>(work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T): Promise<Awaited<T>>;
+  transaction<T>(
+    work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T,
+    options?: SendOptions,
+  ): Promise<Awaited<T>>;
 
   /** @deprecated It rejects: use `tx.send` within `transaction`. */
   send(record: never): Promise<never>;

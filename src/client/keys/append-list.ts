@@ -41,6 +41,8 @@ export class ListedAppend {
   attempt: Attempt | undefined;
   /** Set once a broker may have stored an attempt that has failed. */
   isInDoubt = false;
+  /** Set if it was withdrawn while a broker had it. */
+  onLeft: (() => void) | undefined;
 
   constructor(append: Appendable, settle: (outcome: Outcome) => void) {
     this.append = append;
@@ -121,8 +123,21 @@ export class AppendList {
     });
   }
 
-  /** Later appends of its key may be stored before it, if it is in flight. */
-  withdraw(listed: ListedAppend): void {
+  /**
+   * An append that a broker has stays until that attempt ends, as later writes of its key could
+   * otherwise be stored before it. It is not repeated.
+   */
+  withdraw(listed: ListedAppend, onLeft: () => void = () => {}): void {
+    if (listed.attempt?.isSent) {
+      listed.onLeft = onLeft;
+      this.#stream!.noteAbandoned(listed.attempt);
+      return;
+    }
+    this.#remove(listed);
+    onLeft();
+  }
+
+  #remove(listed: ListedAppend): void {
     if (listed.link === undefined) return;
     const { keyName } = listed.append;
     const key = this.#keys.get(keyName)!;
@@ -169,7 +184,7 @@ export class AppendList {
   async #attempt(stream: KeyStream, first: KeyAppend): Promise<VarveError | undefined> {
     const sent = this.#send(stream, first);
     const errors = await Promise.all(sent.map((listed) => this.#conclude(listed)));
-    const settled = sent.filter(({ link }) => link === undefined).length;
+    const settled = sent.filter(({ link }, at) => link === undefined && !errors[at]).length;
     this.#window =
       settled < sent.length
         ? Math.max(1, settled)
@@ -204,6 +219,7 @@ export class AppendList {
     const result = resultOf(attempt, outcome);
     listed.attempt = undefined;
     listed.isInDoubt ||= attempt.call.isInDoubt;
+    if (listed.onLeft !== undefined) this.withdraw(listed, listed.onLeft);
     if (!(result instanceof VarveError)) {
       if (this.#retry.attempt > 0) this.#retry = new Retry(this.#deps.env);
       return void this.#settle(listed, result as KeyAppended);
@@ -225,7 +241,7 @@ export class AppendList {
 
   #settle(listed: ListedAppend, outcome: Outcome): void {
     if (listed.link === undefined) return;
-    this.withdraw(listed);
+    this.#remove(listed);
     listed.settle(outcome);
   }
 }

@@ -125,6 +125,8 @@ export class Attempt {
   /** An error if the stream has ended, and undefined if the call has. */
   readonly outcome: Promise<KeyResult | VarveError | undefined>;
   isSent = false;
+  /** Its call has ended. */
+  isAbandoned = false;
   #resolve: ((outcome: KeyResult | VarveError | undefined) => void) | undefined;
 
   constructor(call: KeyCall, sinceMs: number) {
@@ -226,14 +228,21 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     return attempt;
   }
 
+  /** Counts an item whose call has ended, until it is answered. */
+  noteAbandoned(attempt: Attempt): void {
+    if (!attempt.isAwaited) return;
+    attempt.isAbandoned = true;
+    this.#countAbandoned(attempt.call.bytes);
+  }
+
   /**
    * Withdraws an item whose call has ended. A broker that does not read must not make such items
    * pile up.
    */
   withdraw(attempt: Attempt): void {
     if (!attempt.isAwaited) return;
+    this.noteAbandoned(attempt);
     attempt.settle(undefined);
-    this.#countAbandoned(attempt.call.bytes);
     if (!attempt.isSent) this.#withdrawnBytes += attempt.call.bytes;
     else if (this.kind.withdrawalOf !== undefined) {
       // Under a quota they wait at the broker, and would use up what their repeats need.
@@ -296,7 +305,7 @@ export class KeyStream implements TypedStreamEvents<unknown> {
 
   #forget(attempt: Attempt): void {
     this.#bytes -= attempt.call.bytes;
-    if (attempt.isAwaited) return;
+    if (!attempt.isAbandoned) return;
     this.#countAbandoned(-attempt.call.bytes);
     // Another item may get its correlation id now.
     this.#unwanted.delete(attempt);

@@ -36,9 +36,12 @@ export class IdLine {
     // Without its retry, an attempt that lingers at a broker could be stored after later records.
     keeps: ({ listed }) => listed?.mayBeStored === true,
     onEnded: ({ place, listed }) => {
-      if (listed !== undefined) this.#list.withdraw(listed);
-      this.order.remove(place);
-      this.#plain.onEnded();
+      const leave = (): void => {
+        this.order.remove(place);
+        this.#plain.onEnded();
+      };
+      if (listed === undefined) leave();
+      else this.#list.withdraw(listed, leave);
     },
   };
   /** They wait until the earlier plain records of their keys are in batches. */
@@ -57,7 +60,7 @@ export class IdLine {
   }
 
   get isEmpty(): boolean {
-    return this.#held.size + this.#free.size + this.#draining.size + this.#listed.size === 0;
+    return this.#held.size + this.#free.size + this.#draining.size === 0 && this.#list.isEmpty;
   }
 
   add(call: Call, record: DeduplicatedRecord): void {

@@ -12,6 +12,7 @@ import { Deadline } from '../deadline.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { partitionIndex, text, topicName, wholeNumber } from '../options.ts';
 import type { ProducerDeps } from '../producer/outbox.ts';
+import { TransactionCall } from './transaction-call.ts';
 import { Transactor } from './transactor.ts';
 import type { Writes } from './writes.ts';
 
@@ -66,7 +67,10 @@ export class TransactionalProducer<
     this.#transactor = new Transactor(options, env, deps);
   }
 
-  async transaction<T>(work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T): Promise<Awaited<T>> {
+  async transaction<T>(
+    work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T,
+    options?: SendOptions,
+  ): Promise<Awaited<T>> {
     if (typeof work !== 'function')
       throw argumentError('call `transaction(async (tx) => { … })`, with a function');
     if (this.#closing.hasBegun) throw closedError('producer');
@@ -74,15 +78,14 @@ export class TransactionalProducer<
       throw argumentError(
         'transactions of one producer cannot be nested; pass on `tx`, or use a second producer',
       );
-    const before = this.#last;
-    const over = Promise.withResolvers<void>();
-    this.#last = before.then(() => over.promise);
-    try {
-      await this.#awaitPrevious(before);
-      return await this.#run(work);
-    } finally {
-      over.resolve();
-    }
+    const signal = this.#signalOf('`transaction`', options);
+    signal?.throwIfAborted();
+    const [before, call] = [this.#last, new TransactionCall(signal)];
+    const running = this.#run(before, work, call);
+    // Without the result, which a later call would otherwise keep.
+    const over = running.then(nothing, nothing);
+    this.#last = before.then(() => over);
+    return await call.outcomeOf(running);
   }
 
   send(_record: never): Promise<never> {
@@ -112,7 +115,7 @@ export class TransactionalProducer<
    * Waits for earlier transactions. The deadline breaks the deadlock if the running transaction
    * awaits this one.
    */
-  async #awaitPrevious(before: Promise<unknown>): Promise<void> {
+  async #awaitPrevious(before: Promise<unknown>, call: TransactionCall): Promise<void> {
     const subject = 'the wait for the earlier transactions of this producer (deliveryTimeoutMs)';
     const { deliveryTimeoutMs } = this.#transactor.settings;
     const deadline = new Deadline(
@@ -121,15 +124,23 @@ export class TransactionalProducer<
       this.#env.timers,
       this.#abandoned.signal,
     );
+    call.wait = deadline;
     await deadline.race(before).finally(() => deadline.dispose());
   }
 
-  async #run<T>(work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T): Promise<Awaited<T>> {
+  async #run<T>(
+    before: Promise<unknown>,
+    work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T,
+    call: TransactionCall,
+  ): Promise<Awaited<T>> {
+    await this.#awaitPrevious(before, call);
     const writes = await this.#transactor.begin();
+    call.writes = writes;
     const scope = new TransactionScope(this);
     const tx = this.#transactionOf(writes);
     let result: Awaited<T>;
     try {
+      call.signal?.throwIfAborted();
       result = await this.#inTime(() => runInScope(scope, () => work(tx)));
     } catch (error) {
       scope.isOver = true;
@@ -163,6 +174,11 @@ export class TransactionalProducer<
     }
   }
 
+  #signalOf(call: string, options: SendOptions | undefined): AbortSignal | undefined {
+    if (typeof options === 'object') this.#deps.unknown.check(call, options, { signal: true });
+    return options?.signal ?? undefined;
+  }
+
   #transactionOf(writes: Writes): Transaction<InputOf<K>, InputOf<V>> {
     const transactor = this.#transactor;
     const { outbox } = transactor;
@@ -171,21 +187,17 @@ export class TransactionalProducer<
       this.#beginTimeout();
       return writes.add(write);
     };
-    const signalOf = (call: string, options: SendOptions | undefined): AbortSignal | undefined => {
-      if (typeof options === 'object') this.#deps.unknown.check(call, options, { signal: true });
-      return options?.signal;
-    };
     let lastOffsets = Promise.resolve();
     const tx: Transaction<InputOf<K>, InputOf<V>> = {
       send: (record, options) =>
-        add(() => outbox.send(requireUnscheduled(record), signalOf('`send`', options))),
+        add(() => outbox.send(requireUnscheduled(record), this.#signalOf('`send`', options))),
       sendBatch: (records, options) =>
         isNone(records)
           ? Promise.resolve([])
           : add(() =>
               outbox.sendBatch(
                 listOf(records).map(requireUnscheduled),
-                signalOf('`sendBatch`', options),
+                this.#signalOf('`sendBatch`', options),
               ),
             ),
       commitOffsets: (group, offsets) =>
@@ -228,6 +240,8 @@ export class TransactionalProducer<
     await this.#transactor.close();
   }
 }
+
+const nothing = (): void => {};
 
 const isNone = (list: readonly unknown[]): boolean => Array.isArray(list) && list.length === 0;
 

@@ -118,6 +118,36 @@ test('a listed append that runs out of time says whether it may be stored', asyn
   ]);
 });
 
+test.for(['puts', 'sends with ids'])(
+  '%s that have timed out at a slow broker are not overtaken',
+  async (kind) => {
+    const { client, run, pass, env, cluster, writeAll } = await open(kind);
+    await writeAll(['first']);
+    const { lookUp } = KeyTables.prototype;
+    using _atHand = vi.spyOn(KeyTables.prototype, 'newestAtHand').mockReturnValue(undefined);
+    using _slow = vi
+      .spyOn(KeyTables.prototype, 'lookUp')
+      .mockImplementation(async function (hashes) {
+        await new Promise((resolve) => env.timers.after(10, resolve));
+        return await lookUp.call(this, hashes);
+      });
+    const [table, producer] = [
+      client.table('t', TEXT),
+      client.producer({ ...TEXT, deliveryTimeoutMs: 1_000, requestTimeoutMs: 500 }),
+    ];
+    const write = (value, more) =>
+      kind === 'puts'
+        ? table.put('k', value, { timeoutMs: 1_000, ...more })
+        : producer.send({ topic: 't', key: 'k', value, deduplicationId: value, ...more });
+    await run(Promise.allSettled(numbers(0, 150).map((value) => write(value))));
+    await run(
+      write('last', kind === 'puts' ? { expected: 'any' } : { deduplicationId: undefined }),
+    );
+    await pass(5_000);
+    expect(await cluster.values('t')).toEqual(['first', ...numbers(0, 150), 'last']);
+  },
+);
+
 test('a broker fails the appends after one that it has not stored, and refuses a wrong `after`', async () => {
   const { client, run, cluster, writeAll } = await open('appends');
   await writeAll(['first']);

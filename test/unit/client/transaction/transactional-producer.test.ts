@@ -274,6 +274,39 @@ test('a commit that is fenced after an attempt without an answer has an unknown 
   expect(await values()).toEqual([1]);
 });
 
+test('a signal ends a transaction at once: while it waits, begins, writes or commits', async () => {
+  const { producer, run, pass, values, failure, wire, sleep } = await transactionWorld();
+  const one = producer();
+  const reason = new RangeError('too late');
+  const abortedAfter = async (ms: number, work) => {
+    const abort = new AbortController();
+    const failed = one.transaction(work, { signal: abort.signal }).catch((error) => error);
+    await pass(ms);
+    abort.abort(reason);
+    const [outcome] = await Promise.all([Promise.race([failed, sleep(1)]), pass(2)]);
+    return outcome;
+  };
+  const slow = (name: string) => {
+    wire.aroundCall = (method, send) => (method === name ? sleep(1_000).then(send) : send());
+  };
+  slow('InitTransactions');
+  expect(await abortedAfter(100, sending('begins'))).toBe(reason);
+  expect(await abortedAfter(100, sending('waits'))).toBe(reason);
+  await pass(2_000);
+  const writing = (tx) => tx.send(out('writes')).then(() => sleep(1_000));
+  expect(await abortedAfter(500, writing)).toBe(reason);
+  await pass(2_000);
+  slow('EndTransaction');
+  expect((await abortedAfter(500, sending('commits'))).code).toBe('OUTCOME_UNKNOWN');
+  const signal = AbortSignal.abort(reason);
+  expect(await failure(one.transaction(sending('never'), { signal }))).toBe(reason);
+  await run(one.transaction(sending('next')));
+  expect([await values(), await values('out', ALL)]).toEqual([
+    ['commits', 'next'],
+    ['writes', 'commits', 'next'],
+  ]);
+});
+
 const afterPause = [
   ['a send', (tx) => tx.send(out(2))],
   ['a send elsewhere', (tx) => tx.send({ topic: 'in', value: 2 })],

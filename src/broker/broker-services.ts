@@ -300,7 +300,7 @@ export function makeServices(
   });
   const queues: Queues = new Queues({ ...deps, nodeId, replicas, produce, erasures });
   const deadLetters = new DeadLetters({ ...deps, nodeId, replicas, lookup, redriveFence, memory });
-  const listings = new ClientReads(4 * 1024 ** 2, memory, deps.timers);
+  const listings = new ClientReads(4 * 1024 ** 2, memory, deps);
   const schedules: Schedules = new Schedules({
     ...deps,
     ...settings,
@@ -351,9 +351,9 @@ export function makeServices(
     shareSessions: new ShareSessions({ ...deps, replicas, queues }),
     partitionMeters: byPartition,
     keyWaits: new KeyWaits({ ...deps, replicas }),
-    recordCache: new RecordCache(),
-    keyReads: readTurns(() => new ClientReads(2 * 1024 ** 2, memory, deps.timers)),
-    fetchReads: new ClientReads(4 * 1024 ** 2, memory, deps.timers),
+    recordCache: new RecordCache(memory.limitBytes / 4),
+    keyReads: readTurns(() => new ClientReads(2 * 1024 ** 2, memory, deps)),
+    fetchReads: new ClientReads(4 * 1024 ** 2, memory, deps),
     listings,
     producerIds,
     uncleanElections: new UncleanElections({ ...deps, image, isActive, logEnds }),

@@ -1,6 +1,9 @@
 import { MEMORY_SHARES } from '../model/memory-shares.ts';
 
-/** A stream may always hold this much, so streams that are stuck or throttled lock nobody out. */
+/**
+ * A stream may always hold this much, so streams that are stuck or throttled lock nobody out. No item
+ * may need more to run: its stream would wait for others, which do not wake it.
+ */
 const OWN_BYTES = 16 * 1024;
 
 /** One stream's part of a pool. It may hold as much as is still free, so some is left for the next. */
@@ -16,10 +19,11 @@ export class PoolShare {
     return this.#heldBytes === 0;
   }
 
-  /** The first item always fits. So a stream waits only for its own items, which wake it. */
+  /** A first item of any size fits while the pool is not used up. */
   tryTake(bytes: number): boolean {
-    const mostBytes = Math.max(OWN_BYTES, this.#pool.freeBytes);
-    if (!this.isEmpty && this.#heldBytes + bytes > mostBytes) return false;
+    const { freeBytes } = this.#pool;
+    const fits = this.#heldBytes + bytes <= Math.max(OWN_BYTES, freeBytes);
+    if (!fits && !(this.isEmpty && freeBytes > 0)) return false;
     this.add(bytes);
     return true;
   }

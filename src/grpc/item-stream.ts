@@ -16,10 +16,6 @@ const MESSAGE_BYTES = 1024 * 1024;
  */
 const ITEMS_PER_TURN = 64;
 
-/** Measured: what an item's objects take beyond `bytesOf`, and what it needs while it runs. */
-const DECODED_BYTES = 400;
-const RUNNING_BYTES = 5_000;
-
 /** What a read costs is known only afterwards, so few run at a time under a quota. */
 const READS_UNDER_QUOTA = 2;
 
@@ -48,6 +44,8 @@ export interface ItemService<Request, Item, Result, Response> {
   itemsOf(request: Request): readonly Item[];
   /** The memory that an item takes until it is answered. */
   bytesOf(item: Item): number;
+  /** What it needs beyond that while it runs; at most 16 KiB (see `item-memory.ts`). */
+  runningBytesOf(item: Item): number;
   /** Begins what an item must wait for before it runs; undefined if there is nothing. */
   wait?(item: Item): ItemWait | undefined;
   run(item: Item): Promise<Result>;
@@ -144,18 +142,14 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
     this.#isClosed = true;
     this.#throttle.close();
     for (const wait of this.#waits) wait.cancel();
-    for (const item of this.#ready.splice(0)) this.#held.add(-this.#heapOf(item));
-  }
-
-  #heapOf(item: Item): number {
-    return this.#service.bytesOf(item) + DECODED_BYTES;
+    for (const item of this.#ready.splice(0)) this.#held.add(-this.#service.bytesOf(item));
   }
 
   #admit(item: Item): void {
     try {
       const wait = this.#service.wait?.(item);
       if (wait !== undefined) void this.#park(item, wait);
-      else if (this.#held.tryTake(this.#heapOf(item))) this.#ready.push(item);
+      else if (this.#held.tryTake(this.#service.bytesOf(item))) this.#ready.push(item);
       else {
         this.#overload ??= overloaded();
         this.#failed(item, this.#overload);
@@ -170,7 +164,7 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
     try {
       await wait.ended.finally(() => this.#waits.delete(wait));
       if (this.#isClosed) return;
-      this.#held.add(this.#heapOf(item));
+      this.#held.add(this.#service.bytesOf(item));
       this.#ready.push(item);
     } catch (error) {
       this.#failed(item, error);
@@ -192,8 +186,8 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
       this.#failed(item, error);
     }
     this.#running--;
-    this.#runningShare.add(-RUNNING_BYTES);
-    this.#held.add(-this.#heapOf(item));
+    this.#runningShare.add(-this.#service.runningBytesOf(item));
+    this.#held.add(-this.#service.bytesOf(item));
     this.#proceed();
   }
 
@@ -237,7 +231,7 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
       this.#share > 0 &&
       this.#running < most &&
       !this.#throttle.isWaiting &&
-      this.#runningShare.tryTake(RUNNING_BYTES)
+      this.#runningShare.tryTake(this.#service.runningBytesOf(this.#ready[0]!))
     ) {
       if (--this.#share === 0) this.#deps.timers.nextTurn(this.#nextShare);
       void this.#run(this.#ready.shift()!);
@@ -259,7 +253,7 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
       (end.error !== Errors.BROKER_STOPPING || this.#throttle.isWaiting)
     )
       for (const item of this.#ready.splice(0)) {
-        this.#held.add(-this.#heapOf(item));
+        this.#held.add(-this.#service.bytesOf(item));
         this.#respond(item, this.#service.refused(item, end));
       }
     if (this.#keepsUp) this.#runReady();

@@ -1,5 +1,6 @@
 import type { UseCases } from '../broker/broker-api.ts';
 import { type AppendTurn, turnsOf } from '../broker/keys/append-turn.ts';
+import { limitOf } from '../broker/keys/read-key.ts';
 import { sizeOf } from '../broker/keys/record-cache.ts';
 import { Errors } from '../model/errors.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
@@ -18,8 +19,10 @@ import type {
 import type { ItemService } from './item-stream.ts';
 import { payloadBytes } from './throttle.ts';
 
-/** The memory of an item beside its keys and records. */
+/** What a response counts beside its keys and records. */
 const ITEM_BYTES = 256;
+/** Measured: the objects of decoded items, and what they need while they run. */
+const HEAP_BYTES = { item: 300, record: 400, header: 200, running: 5_000, pointer: 11 };
 /** Each read may take a megabyte for its response. */
 const READS_AT_A_TIME = 64;
 /** A stream carries out any further withdrawn reads. */
@@ -29,6 +32,14 @@ const bytesOfRecords = (records: readonly KeyRecord[]): number =>
   records.reduce((sum, record) => sum + sizeOf(record), ITEM_BYTES);
 const bytesOfKeys = (keys: readonly KeyVersion[]): number =>
   keys.reduce((sum, { key }) => sum + 64 + key.length, 0);
+
+/** An append's records stay decoded until it is answered. */
+function heapBytesOf({ records, conditions }: KeyAppend): number {
+  let bytes = HEAP_BYTES.item + conditions.length * HEAP_BYTES.header + bytesOfKeys(conditions);
+  for (const record of records)
+    bytes += sizeOf(record) + HEAP_BYTES.record + record.headers.length * HEAP_BYTES.header;
+  return bytes;
+}
 
 const CONFLICT = toErrorMessage(Errors.VERSION_CONFLICT);
 const WITHDRAWN = toErrorMessage(Errors.REQUEST_TIMED_OUT, 'the client has withdrawn the read');
@@ -47,7 +58,8 @@ export function appendService(
       for (const [append, turn] of turnsOf(appends)) turns.set(append, turn);
       return appends;
     },
-    bytesOf: ({ records, conditions }) => bytesOfRecords(records) + bytesOfKeys(conditions),
+    bytesOf: heapBytesOf,
+    runningBytesOf: () => HEAP_BYTES.running,
     async run(append) {
       const { correlationId } = append;
       const turn = turns.get(append);
@@ -103,7 +115,8 @@ export function readService(
       if (unwanted.size > 0) for (const { correlationId } of reads) unwanted.delete(correlationId);
       return reads;
     },
-    bytesOf: ({ key }) => ITEM_BYTES + key.length,
+    bytesOf: ({ key }) => HEAP_BYTES.item + key.length,
+    runningBytesOf: (read) => HEAP_BYTES.running + limitOf(read) * HEAP_BYTES.pointer,
     wait: (read) => (read.maxWaitMs > 0 ? broker.waitForKey(read) : undefined),
     run: async (read) =>
       unwanted.delete(read.correlationId)

@@ -40,7 +40,7 @@ export class DeadLetters implements TopicListener {
 
   constructor(deps: DeadLetterDeps) {
     this.#deps = deps;
-    this.#pages = new ClientReads(4 * PAGE_BYTES, deps.memory, deps.timers);
+    this.#pages = new ClientReads(4 * PAGE_BYTES, deps.memory, deps);
     this.service = {
       settleLetters: async (request) => {
         const { queue, position } = request.place!;

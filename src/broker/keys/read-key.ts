@@ -1,11 +1,13 @@
 import {
   type Hash,
   offsetOf,
+  type Pointer,
   type PointerRange,
   pointerTo,
 } from '../../log/derived/keys/entries.ts';
 import type { KeyTables } from '../../log/derived/keys/key-tables.ts';
 import type { ReadTurns } from '../../log/read/read-turns.ts';
+import type { Caller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { KeyRead, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
@@ -19,7 +21,12 @@ const TIMEOUT_MS = 30_000;
 export interface ReadDeps extends KeyDeps {
   readonly recordCache: RecordCache;
   readonly keyReads: ReadTurns;
+  readonly caller: Pick<Caller, 'signal'>;
 }
+
+/** The most records of the response to a read. */
+export const limitOf = ({ limit }: KeyRead): number =>
+  limit > 0 ? Math.min(limit, MAX_EVENTS) : MAX_EVENTS;
 
 export type ReadResult = Omit<KeyRecords, 'correlationId' | 'error'>;
 
@@ -60,21 +67,21 @@ function announced(result: ReadResult, { announceAboveBytes }: KeyRead): ReadRes
  */
 async function lookUp(keyed: KeyedPartition, deps: ReadDeps, read: KeyRead): Promise<ReadResult> {
   const { partition } = keyed;
-  const limit = Math.min(read.limit || MAX_EVENTS, MAX_EVENTS);
+  const limit = limitOf(read);
   let { after = -1, before = Number.POSITIVE_INFINITY } = read;
   for (;;) {
     const tables = await keyed.tables();
     const from = pointerTo(Math.max(after + 1, partition.log.logStartOffset));
     const to = pointerTo(Math.min(before, partition.highWatermark));
     const range = { from, to, isBackwards: read.backwards, limit: limit + 1 };
-    const offsets = (await tables.find(tables.hashOfKey(read.key), range))?.map(offsetOf);
-    if (offsets === undefined) continue;
-    const { records, count } = await load(deps, keyed, offsets.slice(0, limit));
-    const more = offsets.length > count;
+    const pointers = await tables.find(tables.hashOfKey(read.key), range);
+    if (pointers === undefined) continue;
+    const { records, count } = await load(deps, keyed, pointers, limit);
+    const more = pointers.length > count;
     // A client goes on from the last record, so a response without records must be the last one.
     if (records.length > 0 || !more) return { records, more };
-    if (read.backwards) before = offsets[count - 1]!;
-    else after = offsets[count - 1]!;
+    if (read.backwards) before = offsetOf(pointers[count - 1]!);
+    else after = offsetOf(pointers[count - 1]!);
   }
 }
 
@@ -88,7 +95,7 @@ async function readOnce(
   const { partition, isTable } = keyed;
   const hash = tables.hashOfKey(read.key);
   const end = pointerTo(partition.highWatermark);
-  const limit = Math.min(read.limit || MAX_EVENTS, MAX_EVENTS);
+  const limit = limitOf(read);
   const markers = isTable ? [] : await tables.find(tables.hashOfMarker(hash), newestBefore(end));
   if (markers === undefined) return undefined;
   const [erasedVersion] = markers.map(offsetOf);
@@ -109,13 +116,13 @@ async function readOnce(
   if (newest === undefined) return undefined;
   const version = keyed.versionOf(newest[0]);
   const isWanted = !isTable || (version !== undefined && version !== read.after);
-  const offsets = isWanted ? pointers.map(offsetOf) : [];
+  const wanted = isWanted ? pointers : [];
   const cache = deps.recordCache.of(tables);
-  const { records, missing } = await load(deps, keyed, offsets.slice(0, limit), cache);
+  const { records, missing } = await load(deps, keyed, wanted, limit, cache);
   if (missing !== undefined) return await missed(keyed, tables, hash, missing);
   const other = records.find(({ key }) => Buffer.compare(key, read.key) !== 0);
   if (other !== undefined) return await missed(keyed, tables, hash, other.offset as Offset);
-  const result = { records, version, erasedVersion, more: offsets.length > records.length };
+  const result = { records, version, erasedVersion, more: wanted.length > records.length };
   if (read.appendId === '') return result;
   const stored = await tables.find(
     tables.hashOfId(hash, idBytes(read.appendId)),
@@ -133,16 +140,20 @@ async function readOnce(
   return { ...result, appendVersion: own?.version ?? at };
 }
 
-/** Takes a turn among the node's reads. */
+/** Takes a turn among the node's reads. Many may wait for it, so they hold only their pointers. */
 function load(
-  { keyReads }: ReadDeps,
+  { keyReads, caller }: ReadDeps,
   { partition }: KeyedPartition,
-  offsets: readonly Offset[],
+  pointers: readonly Pointer[],
+  limit: number,
   cache?: CachedRecords,
 ): Promise<FoundRecords> {
-  const read = () => readRecords(partition, offsets, cache);
-  const isEvicted = offsets.some((at) => partition.log.isEvicted(at));
-  return offsets.length === 0 ? read() : keyReads[isEvicted ? 'bucket' : 'disk'].run(read);
+  const read = (): Promise<FoundRecords> => {
+    caller.signal.throwIfAborted();
+    return readRecords(partition, pointers.slice(0, limit).map(offsetOf), cache);
+  };
+  const isEvicted = pointers.some((each) => partition.log.isEvicted(offsetOf(each)));
+  return pointers.length === 0 ? read() : keyReads[isEvicted ? 'bucket' : 'disk'].run(read);
 }
 
 const newestBefore = (to: number): PointerRange => ({ from: 0, to, isBackwards: true, limit: 1 });

@@ -1,7 +1,6 @@
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 
-/** The capacity of each of the cache's two generations. */
-const GENERATION_BYTES = 16 * 1024 * 1024;
+const MOST_BYTES = 32 * 1024 * 1024;
 /** The heap that the objects of a record with an id take. */
 const OBJECT_BYTES = 500;
 /** A larger record is rare, and would push out many others. */
@@ -23,9 +22,14 @@ export interface CachedRecords {
  * young one.
  */
 export class RecordCache {
+  readonly #generationBytes: number;
   #young: Generation = new WeakMap();
   #old: Generation = new WeakMap();
   #youngBytes = 0;
+
+  constructor(limitBytes: number = MOST_BYTES) {
+    this.#generationBytes = Math.min(limitBytes, MOST_BYTES) / 2;
+  }
 
   /**
    * @param owner must be replaced when an offset can get another record, as the tables of an index
@@ -46,7 +50,7 @@ export class RecordCache {
   #add(owner: object, record: KeyRecord): void {
     const bytes = sizeOf(record);
     if (bytes > MAX_RECORD_BYTES) return;
-    if (this.#youngBytes > GENERATION_BYTES) {
+    if (this.#youngBytes > this.#generationBytes) {
       this.#old = this.#young;
       this.#young = new WeakMap();
       this.#youngBytes = 0;

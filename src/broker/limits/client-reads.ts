@@ -1,6 +1,7 @@
 import { delay } from '../../env/abortable.ts';
 import { Semaphore } from '../../env/concurrency.ts';
-import type { Timers } from '../../env/ports.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
+import { TimeSlices } from '../../env/time-slices.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 
 const MIN_READS = 4;
@@ -16,12 +17,19 @@ export class ClientReads {
   readonly #permits: Semaphore;
   readonly #memory: MemoryBudget;
   readonly #timers: Timers;
+  /** Reads from a cache would otherwise follow each other without a turn of the event loop. */
+  readonly #slices: TimeSlices;
 
   /** @param usualBytes what one large read takes */
-  constructor(usualBytes: number, memory: MemoryBudget, timers: Timers) {
+  constructor(
+    usualBytes: number,
+    memory: MemoryBudget,
+    { clock, timers }: { readonly clock: Clock; readonly timers: Timers },
+  ) {
     this.#permits = new Semaphore(Math.max(MIN_READS, Math.floor(memory.limitBytes / usualBytes)));
     this.#memory = memory;
     this.#timers = timers;
+    this.#slices = new TimeSlices(clock, timers);
   }
 
   /** Also waits a while for unsent responses that fill the memory. */
@@ -30,7 +38,7 @@ export class ClientReads {
     return this.#permits.run(async () => {
       for (let polls = 0; polls < MOST_POLLS && memory.usedBytes > memory.limitBytes; polls++)
         await delay(POLL_MS, this.#timers);
-      return await read();
+      return await this.#slices.run(read);
     }, signal);
   }
 

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
-import { itemMemoryOf } from '../../../src/grpc/item-memory.ts';
+import { itemMemoryOf, PoolShare } from '../../../src/grpc/item-memory.ts';
 import { ItemStream } from '../../../src/grpc/item-stream.ts';
+import { appendService, readService } from '../../../src/grpc/key-services.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
 
 test('a large request begins 64 items in each turn, and answers each once', async () => {
@@ -8,6 +9,7 @@ test('a large request begins 64 items in each turn, and answers each once', asyn
   const service = {
     concurrency: Number.POSITIVE_INFINITY,
     bytesOf: () => 1,
+    runningBytesOf: () => 1,
     sizeOf: () => 1,
     itemsOf: (items) => items,
     responseOf: (responses) => responses,
@@ -36,6 +38,7 @@ test('an item that has not begun when its login ends is refused', async () => {
   const service = {
     concurrency: 1,
     bytesOf: () => 1,
+    runningBytesOf: () => 1,
     sizeOf: () => 1,
     itemsOf: (items) => items,
     responseOf: (responses) => responses,
@@ -63,13 +66,14 @@ test('an item that has not begun when its login ends is refused', async () => {
   expect(answered.sort()).toEqual(['done', 'refused', 'refused']);
 });
 
-/** Streams of one node whose items run until the test finishes them. An item takes 1,000 bytes. */
-function crowd(limitBytes: number) {
+/** Streams of one node whose items run until the test finishes them. */
+function crowd(limitBytes: number, itemBytes = 1_000) {
   const memory = itemMemoryOf(limitBytes);
   const [turns, running] = [[], []];
   const service = {
     concurrency: Number.POSITIVE_INFINITY,
-    bytesOf: () => 600,
+    bytesOf: () => itemBytes,
+    runningBytesOf: () => 5_000,
     sizeOf: () => 1,
     itemsOf: (count) => Array(count).fill({}),
     responseOf: (responses) => responses,
@@ -128,6 +132,21 @@ test('the items of all streams stay within the memory of the node, and a late st
   for (const { seen } of streams)
     expect([seen.done + seen.BROKER_OVERLOADED, seen.isPaused]).toEqual([1_500, false]);
   expect(memory).toEqual(itemMemoryOf(4e6));
+});
+
+test('a first item of any size is taken only while the pool is not used up', async () => {
+  const { open, finishAll } = crowd(4e6, 1.5e6);
+  const streams = Array.from({ length: 10 }, () => open(1));
+  await finishAll();
+  expect(streams.map(({ seen }) => seen.done)).toEqual([1, 1, ...Array(8).fill(0)]);
+});
+
+test('the objects of events and headers count, and any read can run within the own share of its stream', () => {
+  const event = { key: new Uint8Array(1), headers: [{ key: 'type' }] };
+  const append = { records: Array(4_000).fill(event), conditions: [] };
+  expect(appendService({}).bytesOf(append)).toBeGreaterThan(2e6);
+  const share = new PoolShare({ freeBytes: -1 });
+  expect(share.tryTake(readService({}).runningBytesOf({ limit: 1e9 }))).toBe(true);
 });
 
 test('a stream that closes gives back the memory of its items', async () => {

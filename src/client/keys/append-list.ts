@@ -170,7 +170,7 @@ export class AppendList {
         stream instanceof KeyStream
           ? await this.#attempt(stream, item)
           : this.#failed(first, stream);
-      if (this.lastError === undefined) continue;
+      if (this.lastError === undefined || this.isEmpty) continue;
       const { over, timer } = router.backOff(this.#retry.next(), item, stream);
       // The deadlines of the callers keep the process alive, as long as there are any.
       timer.unref();

@@ -141,7 +141,7 @@ export class TransactionalProducer<
     let result: Awaited<T>;
     try {
       call.signal?.throwIfAborted();
-      result = await this.#inTime(() => runInScope(scope, () => work(tx)));
+      result = await this.#inTime(() => runInScope(scope, () => work(tx)), call.signal);
     } catch (error) {
       scope.isOver = true;
       throw await this.#transactor.abort(writes, error);
@@ -155,7 +155,7 @@ export class TransactionalProducer<
    * Rejects if the callback outlasts the transaction timeout, so that it cannot block the producer.
    * By then the coordinator has aborted the transaction.
    */
-  async #inTime<T>(work: () => T): Promise<Awaited<T>> {
+  async #inTime<T>(work: () => T, signal: AbortSignal | undefined): Promise<Awaited<T>> {
     const { id, timeoutMs } = this.#transactor;
     const late = Promise.withResolvers<never>();
     let timer: Timer | undefined;
@@ -167,7 +167,8 @@ export class TransactionalProducer<
     };
     if (this.#closing.hasBegun) this.#beginTimeout();
     try {
-      return await orAbort(Promise.race([work(), late.promise]), this.#abandoned.signal);
+      const ended = orAbort(Promise.race([work(), late.promise]), signal);
+      return await orAbort(ended, this.#abandoned.signal);
     } finally {
       timer?.cancel();
       this.#beginTimeout = () => {};

@@ -293,7 +293,7 @@ test('a signal ends a transaction at once: while it waits, begins, writes or com
   expect(await abortedAfter(100, sending('begins'))).toBe(reason);
   expect(await abortedAfter(100, sending('waits'))).toBe(reason);
   await pass(2_000);
-  const writing = (tx) => tx.send(out('writes')).then(() => sleep(1_000));
+  const writing = (tx) => tx.send(out('writes')).then(() => new Promise(() => {}));
   expect(await abortedAfter(500, writing)).toBe(reason);
   await pass(2_000);
   slow('EndTransaction');

@@ -181,6 +181,13 @@ describe('a producer', () => {
     expect((await values()).indexOf('c')).toBe(11);
   });
 
+  test('sends the first record with an id after plain ones of its key that wait for space', async () => {
+    const { producer, send, run, values } = await open({ bufferBytes: 1024 });
+    await send(plain('a'));
+    await run(producer.sendBatch([...Array(10).fill(plain('b'.repeat(700))), once('c')]));
+    expect((await values()).indexOf('c')).toBe(11);
+  });
+
   test('lets many records with ids share one wait for its queued batches', async () => {
     const { producer, send, run } = await open({ batchBytes: 1024, maxInFlight: 1 });
     await send(plain('a'));

@@ -104,6 +104,14 @@ test.for(Object.keys(kinds))('%s takes a signal of null as none', async (kind) =
   expect(await run(codeOf(sent))).toBe('OK');
 });
 
+test('a record that has its bytes at once stays behind one that waits for its serializer', async () => {
+  const serialize = (text) =>
+    text === 'slow' ? Promise.resolve(Buffer.from(text)) : Buffer.from(text);
+  const { send, run, cluster } = await open({ value: { serialize, deserialize: String } });
+  await run(Promise.all([send(0, 'slow'), send(0, 'ready')]));
+  expect(await cluster.values('t', 0)).toEqual(['first', 'slow', 'ready']);
+});
+
 test('a plain record behind one with an id does not blame the buffer', async () => {
   const { producer, cluster, run } = await open({ deliveryTimeoutMs: 5_000 });
   for (const id of [2, 1]) await cluster.killNode(id);

@@ -10,6 +10,7 @@ import type { ClientEnv } from '../client-env.ts';
 import { Closing } from '../closing.ts';
 import { Deadline } from '../deadline.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
+import { KeyedMutex } from '../keys/keyed-mutex.ts';
 import { partitionIndex, text, topicName, wholeNumber } from '../options.ts';
 import type { ProducerDeps } from '../producer/outbox.ts';
 import { TransactionCall } from './transaction-call.ts';
@@ -55,8 +56,8 @@ export class TransactionalProducer<
   readonly #transactor: Transactor;
   /** Aborts when `close` no longer waits for the application. */
   readonly #abandoned = new AbortController();
-  /** Resolves when the transactions that were asked for are over. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #turns = new KeyedMutex();
+  readonly #unfinished = new Set<Promise<unknown>>();
   readonly #closing = new Closing();
   /** Starts the timeout of the function that is running. */
   #beginTimeout: () => void = () => {};
@@ -80,11 +81,11 @@ export class TransactionalProducer<
       );
     const signal = this.#signalOf('`transaction`', options);
     signal?.throwIfAborted();
-    const [before, call] = [this.#last, new TransactionCall(signal)];
-    const running = this.#run(before, work, call);
-    // Without the result, which a later call would otherwise keep.
-    const over = running.then(nothing, nothing);
-    this.#last = before.then(() => over);
+    const call = new TransactionCall(signal);
+    const running = this.#inTurn(call, () => this.#run(work, call));
+    const forget = (): void => void this.#unfinished.delete(running);
+    this.#unfinished.add(running);
+    void running.then(forget, forget);
     return await call.outcomeOf(running);
   }
 
@@ -115,7 +116,7 @@ export class TransactionalProducer<
    * Waits for earlier transactions. The deadline breaks the deadlock if the running transaction
    * awaits this one.
    */
-  async #awaitPrevious(before: Promise<unknown>, call: TransactionCall): Promise<void> {
+  async #inTurn<T>(call: TransactionCall, run: () => Promise<T>): Promise<T> {
     const subject = 'the wait for the earlier transactions of this producer (deliveryTimeoutMs)';
     const { deliveryTimeoutMs } = this.#transactor.settings;
     const deadline = new Deadline(
@@ -125,15 +126,17 @@ export class TransactionalProducer<
       this.#abandoned.signal,
     );
     call.wait = deadline;
-    await deadline.race(before).finally(() => deadline.dispose());
+    const begin = (): Promise<T> => {
+      deadline.dispose();
+      return run();
+    };
+    return await this.#turns.run([''], deadline, begin).finally(() => deadline.dispose());
   }
 
   async #run<T>(
-    before: Promise<unknown>,
     work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T,
     call: TransactionCall,
   ): Promise<Awaited<T>> {
-    await this.#awaitPrevious(before, call);
     const writes = await this.#transactor.begin();
     call.writes = writes;
     const scope = new TransactionScope(this);
@@ -235,14 +238,12 @@ export class TransactionalProducer<
 
   async #close(signal: AbortSignal): Promise<void> {
     // Only an abort rejects this.
-    await orAbort(this.#last, signal).catch(() => {});
+    await orAbort(Promise.allSettled(this.#unfinished), signal).catch(() => {});
     this.#abandoned.abort(closedError('producer'));
     this.#deps.onClosed();
     await this.#transactor.close();
   }
 }
-
-const nothing = (): void => {};
 
 const isNone = (list: readonly unknown[]): boolean => Array.isArray(list) && list.length === 0;
 

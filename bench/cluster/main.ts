@@ -257,5 +257,6 @@ try {
   process.exitCode = await main();
 } catch (error) {
   console.error(error);
-  process.exitCode = 1;
+  // The clients of a failed run would keep trying to reach its nodes.
+  process.exit(1);
 }

@@ -118,6 +118,7 @@ const besideLeaderless: Measure = {
 /** Services that each have a consumer and a worker, and nothing to do. */
 const idleClients = (count: number): Measure => ({
   nodes: 3,
+  settings: [`max.connections=${10 * count}`, `max.connections.per.ip=${10 * count}`],
   async run(client, nodes, _, connect) {
     await client.admin().createTopic({ name: 't', partitionCount: 3 });
     await client.admin().createQueue('q', { topics: ['t'] });

@@ -343,9 +343,14 @@ const unreachable = (addresses: readonly string[], errors: readonly unknown[]): 
 function adviceOn(errors: readonly unknown[]): string {
   // A broker that has refused was reached, and its message says what to do.
   if (errors.every(isOutcome)) return '';
-  return errors.some((error) => /self-signed|unable to (get|verify)/.test(`${error}`))
-    ? '; give the certificate of its authority in `tls.ca`, as PEM and not as a path'
-    : '; are the addresses those of the gRPC listener (port 9095 by default), and does TLS match?';
+  const says = (pattern: RegExp): boolean => errors.some((error) => pattern.test(`${error}`));
+  if (says(/self-signed|unable to (get|verify)/))
+    return '; give the certificate of its authority in `tls.ca`, as PEM and not as a path';
+  // A full listener closes a connection before any handshake, so it cannot say why.
+  const limits = says(/ECONNRESET|closed the connection at once/)
+    ? ' A node also closes connections beyond its max.connections and max.connections.per.ip, and logs that.'
+    : '';
+  return `; are the addresses those of the gRPC listener (port 9095 by default), and does TLS match?${limits}`;
 }
 
 const clusterIdOf = (response: unknown): string =>

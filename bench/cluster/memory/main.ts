@@ -119,7 +119,9 @@ async function bystander(client: Client): Promise<() => Promise<void>> {
 }
 
 async function stateOf(nodes: ClusterNodes, id: number): Promise<string> {
-  const text = await (await fetch(`http://${nodes.httpAddress(id)}/metrics`)).text();
+  const response = await fetch(`http://${nodes.httpAddress(id)}/metrics`);
+  const text = await response.text();
+  if (!response.ok) return `no metrics (status ${response.status} ${text})`;
   const heap = Number(/^nodejs_heap_size_used_bytes (\d+)/m.exec(text)![1]);
   const kinds = [...text.matchAll(/^varve_state_bytes\{memory="(.+)",kind="(.+)"\} (.+)/gm)]
     .filter(([, , , bytes]) => Number(bytes) >= MIB)

@@ -63,9 +63,7 @@ export class BrokerChannels {
   #closed = false;
 
   constructor(settings: BrokerRoutesSettings, env: ClientEnv, transport: LoginTransport) {
-    if (settings.bootstrap.length === 0) {
-      throw argumentError('option `brokers` is empty; give at least one HOST:PORT');
-    }
+    checkBootstrap(settings.bootstrap);
     this.#settings = settings;
     this.#env = env;
     this.#transport = transport;
@@ -339,6 +337,17 @@ const unreachable = (addresses: readonly string[], errors: readonly unknown[]): 
     { retriable: true, cause: errors.length === 1 ? errors[0] : new AggregateError(errors) },
   );
 };
+
+function checkBootstrap(given: unknown): void {
+  if (!Array.isArray(given))
+    throw argumentError("option `brokers` must be a list, such as ['127.0.0.1:9095']");
+  if (given.length === 0)
+    throw argumentError('option `brokers` is empty; give at least one HOST:PORT');
+  // An environment variable that is not set ends up here.
+  const at = given.findIndex((address) => typeof address !== 'string');
+  if (at >= 0)
+    throw argumentError(`option \`brokers[${at}]\` is ${typeof given[at]}; give a HOST:PORT`);
+}
 
 function adviceOn(errors: readonly unknown[]): string {
   // A broker that has refused was reached, and its message says what to do.

@@ -13,6 +13,9 @@ test('connecting fails at once when nobody is there, and says what to check', as
 
 test('options that make no sense are refused', async () => {
   await expect(connect({ brokers: [] })).rejects.toThrow('option `brokers` is empty');
+  await expect(connect({ brokers: [undefined] })).rejects.toThrow('`brokers[0]` is undefined');
+  for (const brokers of [undefined, '127.0.0.1:9095'])
+    await expect(connect({ brokers })).rejects.toThrow('option `brokers` must be a list');
   await expect(connect({ brokers: ['localhost'] })).rejects.toThrow('is not HOST:PORT');
   const brokers = ['127.0.0.1:1'];
   await expect(connect({ brokers, requestTimeoutMs: 0 })).rejects.toThrow(

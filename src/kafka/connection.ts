@@ -4,6 +4,7 @@ import { ByteReader, CorruptError } from '../codec/reader.ts';
 import { nextTurn } from '../env/abortable.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 import { ANONYMOUS, type Caller } from '../model/caller.ts';
+import { memoryOwnerOf } from '../model/memory-pool.ts';
 import { CALLER_GONE } from '../rpc/error-message.ts';
 import type { Api, OpenRequest, RunRequest } from './api.ts';
 import { rawSaslMessage } from './apis/sasl-authenticate.ts';
@@ -30,6 +31,8 @@ export interface Wire {
   write(pieces: readonly Uint8Array[], sent: () => void): boolean;
   pause(): void;
   resume(): void;
+  /** What the socket has read since it was paused. */
+  readonly bufferedBytes: number;
   /** Closes the socket. If `isGraceful`, it first sends what was written. */
   close(isGraceful: boolean): void;
 }
@@ -98,6 +101,8 @@ const LINGER_MS = 100;
 const NO_HEADER: RequestHeader = { apiKey: -1, apiVersion: 0, correlationId: 0 };
 /** The limits are checked this many times within the shortest of them. */
 const CHECKS_PER_LIMIT = 4;
+/** How long a response may stay unread while memory is short, as other clients then wait for it. */
+const STALLED_WHILE_SHORT_MS = 5_000;
 
 /**
  * One connection of a Kafka client, without its socket: bytes in, bytes out.
@@ -122,6 +127,8 @@ export class Connection {
   #waitsForMemory = false;
   /** Since when the next request has been waiting for memory; null if it is not. */
   #fullSinceMs: number | null = null;
+  /** Stands for this connection in the pool of unread requests. */
+  readonly #unread = { destroy: () => this.#refuse('queued.max.request.bytes') };
   #isWireFull = false;
   #isClosed = false;
   /**
@@ -187,6 +194,23 @@ export class Connection {
     this.#proceed();
   }
 
+  /**
+   * Charges the bytes that have arrived but are not taken yet. Call it when the socket has read
+   * ahead. Each connection holds only a few chunks, but thousands may be paused at once.
+   */
+  chargeUnread(): void {
+    const pool = this.#deps.broker.memory.unreadRequests;
+    const bytes = this.#isClosed ? 0 : this.#intake.restBytes + this.#wire.bufferedBytes;
+    if (bytes === 0) return void pool.release(this.#unread);
+    const { principal = ANONYMOUS, clientId = '' } = this.#client?.caller ?? {};
+    pool.reserve(
+      this.#unread,
+      memoryOwnerOf({ principal, clientId, host: this.#deps.peer }),
+      bytes,
+    );
+    while (pool.freeBytes < 0) pool.evictionOrder().next().value!.destroy();
+  }
+
   /** The socket can take more bytes again. */
   drained(): void {
     this.#isWireFull = false;
@@ -223,6 +247,7 @@ export class Connection {
         this.#refuseAfterResponses('malformed request', error.message);
       else this.#fail('a Kafka request', error);
     }
+    this.chargeUnread();
   }
 
   #takeFrames(): void {
@@ -458,6 +483,7 @@ export class Connection {
       throttleEnded: this.#awaitThrottle,
       nextTurn: () => nextTurn(this.#deps.timers),
       refusals: broker.refusals,
+      memory: broker.memory,
       config,
       endpoints,
       version: slot.header.apiVersion,
@@ -499,7 +525,7 @@ export class Connection {
     this.#restartFrameClock();
     // Other connections are served first. Otherwise a long run of requests that are answered at
     // once could block them for seconds.
-    const hasMore = this.#begun < this.#slots.length || this.#intake.hasRest;
+    const hasMore = this.#begun < this.#slots.length || this.#intake.restBytes > 0;
     if (hasMore) this.#deps.timers.nextTurn(() => this.#advance());
     else this.#advance();
   }
@@ -528,8 +554,9 @@ export class Connection {
     });
     if (takesMore) return;
     this.#isWireFull = true;
-    // The memory budget is full of responses that clients do not read.
-    if (!hasCapacity) this.#refuse('queued.max.request.bytes');
+    // Without capacity, the memory budget is full of responses that clients do not read.
+    if (hasCapacity) this.#watch();
+    else this.#refuse('queued.max.request.bytes');
   }
 
   #finish(slot: Slot): void {
@@ -539,8 +566,11 @@ export class Connection {
   }
 
   #watch(): void {
+    if (this.#isClosed) return;
     const { connectionIdleMs, requestTimeoutMs, stalledReaderMs } = this.#deps.config;
-    const shortestMs = Math.min(connectionIdleMs, requestTimeoutMs, stalledReaderMs);
+    const unreadMs = this.#unsent > 0 ? STALLED_WHILE_SHORT_MS : Number.POSITIVE_INFINITY;
+    const shortestMs = Math.min(connectionIdleMs, requestTimeoutMs, stalledReaderMs, unreadMs);
+    this.#timer?.cancel();
     this.#timer = this.#deps.timers.after(Math.ceil(shortestMs / CHECKS_PER_LIMIT), () => {
       const limit = this.#exceeded(this.#deps.clock.monotonicMs());
       if (limit === null) this.#watch();
@@ -551,7 +581,9 @@ export class Connection {
   #exceeded(nowMs: number): string | null {
     const { connectionIdleMs, requestTimeoutMs, stalledReaderMs } = this.#deps.config;
     if (this.#unsent > 0) {
-      return nowMs - this.#unsentSinceMs >= stalledReaderMs ? 'kafka.stalled.reader.ms' : null;
+      const isShort = !this.#deps.broker.memory.hasCapacity;
+      const limitMs = isShort ? Math.min(STALLED_WHILE_SHORT_MS, stalledReaderMs) : stalledReaderMs;
+      return nowMs - this.#unsentSinceMs >= limitMs ? 'kafka.stalled.reader.ms' : null;
     }
     // Nobody waits for the requests of a client that has gone, and they hold memory.
     if (this.#throttle.isOn)
@@ -599,6 +631,8 @@ export class Connection {
     this.#throttle.stop();
     memory.stopWaiting(this.#onMemoryAvailable);
     memory.give(this.#intake.heldBytes);
+    memory.unreadRequests.release(this.#unread);
+    this.#intake.drop();
     const slots = [...this.#slots, ...(this.#waiting === null ? [] : [this.#waiting.slot])];
     for (const slot of slots) {
       callAll(slot.onClosed);

@@ -55,6 +55,7 @@ export class FrameIntake {
   #heldBytes = 0;
   /** Bytes that have come but are not used up yet. */
   #rest: Uint8Array = NOTHING;
+  #chunkBytes = 0;
 
   constructor(maxBytes: number, memory: IntakeMemory) {
     this.#maxBytes = maxBytes;
@@ -71,14 +72,21 @@ export class FrameIntake {
     return this.#sizeBytes > 0;
   }
 
-  /** Whether bytes are left that `next` has not used up. */
-  get hasRest(): boolean {
-    return this.#rest.length > 0;
+  /** The bytes that `next` has not used up, and those before them, which they keep alive. */
+  get restBytes(): number {
+    return this.#rest.length > 0 ? this.#chunkBytes : 0;
   }
 
   /** Adds the bytes that arrived. Call it only after `next` has returned `more`. */
   push(bytes: Uint8Array): void {
     this.#rest = bytes;
+    this.#chunkBytes = bytes.length;
+  }
+
+  /** Lets go of all bytes. Timers and requests may keep a closed connection alive for a while. */
+  drop(): void {
+    this.#rest = NOTHING;
+    this.#frame = NOTHING;
   }
 
   /**

@@ -145,6 +145,13 @@ export class KafkaListener {
       encryption,
     );
     socket.on('data', (bytes) => connection?.data(bytes));
+    // A paused socket reads ahead, and has no event for that.
+    const push = socket.push.bind(socket);
+    socket.push = (bytes: Buffer | null): boolean => {
+      const wantsMore = push(bytes);
+      if (socket.readableLength > 0) connection?.chargeUnread();
+      return wantsMore;
+    };
     socket.on('drain', () => connection?.drained());
     socket.on('end', () => connection?.closed());
     socket.on('close', () => {
@@ -191,6 +198,10 @@ class SocketWire implements Wire {
 
   constructor(socket: Socket) {
     this.#socket = socket;
+  }
+
+  get bufferedBytes(): number {
+    return this.#socket.readableLength;
   }
 
   write(pieces: readonly Uint8Array[], sent: () => void): boolean {

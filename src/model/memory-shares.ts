@@ -16,8 +16,8 @@ export const MEMORY_SHARES = {
   /** The HTTP/2 windows of all idle connections together. */
   windows: 0.25,
   /**
-   * Beside the limit, for what windows let clients send to paused calls. Within the limit it would
-   * keep the calls that wait for memory from ever going on.
+   * Beside the limit, for what clients have sent to paused calls and Kafka connections. Within the
+   * limit it would keep those that wait for memory from ever going on.
    */
   unreadRequests: 0.75,
   /** Beside the limit, for the decoded appends and reads by key of all streams. */
@@ -26,6 +26,8 @@ export const MEMORY_SHARES = {
   runningItems: 0.5,
   /** One read of a fetch stream. */
   streamRead: 0.125,
+  /** The response to one Kafka fetch, as a fraction of what is still free. */
+  kafkaFetch: 0.0625,
   /** The most that one request to schedule records counts for. */
   scheduleRequest: 0.5,
   /** Running calls of `Send` and `Append`, which need memory again at their leaders. */

@@ -3,6 +3,8 @@ import { MemoryPool } from '../../model/memory-pool.ts';
 import { MEMORY_SHARES } from '../../model/memory-shares.ts';
 import type { UnreadMessages } from '../../rpc/transport.ts';
 
+const MIN_FETCH_BYTES = 64 * 1024;
+
 /**
  * Counts the memory of the requests and responses of all listeners against
  * `queued.max.request.bytes`. The broker accepts requests up to that limit; `MEMORY_SHARES` has the
@@ -36,6 +38,12 @@ export class MemoryBudget {
   /** Whether half of the budget is free. */
   get hasCapacity(): boolean {
     return this.#usedBytes <= this.#waitingLimitBytes;
+  }
+
+  /** How large a response to a fetch may be now, so that slow readers leave memory to the others. */
+  get fetchBytes(): number {
+    const freeBytes = this.limitBytes - this.#usedBytes;
+    return Math.max(MIN_FETCH_BYTES, Math.floor(MEMORY_SHARES.kafkaFetch * freeBytes));
   }
 
   /**

@@ -140,7 +140,7 @@ export const fetch: Api = api(
   (given, context) => {
     const terms: FetchTerms = {
       minBytes: given.minBytes,
-      maxBytes: Math.min(given.maxBytes, context.config.fetchMaxBytes),
+      maxBytes: Math.min(given.maxBytes, context.config.fetchMaxBytes, context.memory.fetchBytes),
       maxWaitMs: Math.min(given.maxWaitMs, context.login.leftMs),
       isolation: given.isolationLevel === READ_COMMITTED ? 'read_committed' : 'read_uncommitted',
       refusesZstd: context.version < ZSTD_SINCE,

@@ -147,7 +147,7 @@ test.each(['1', '64'])(
 test('requests that come at the same time and fill the memory do not wait for each other', async () => {
   const world = await BrokerWorld.open({ 'queued.max.request.bytes': '1MiB' });
   const each = Array.from({ length: 5 }, () => new ConnectionWorld(world));
-  const [begin, more] = [4 + 64 * KIB, 600 * KIB];
+  const [begin, middle, more] = [4 + 64 * KIB, 300 * KIB, 600 * KIB];
   const frames = each
     .map((one, id) => one.frame('Alone', id, '', 0))
     .map((request) => {
@@ -158,10 +158,12 @@ test('requests that come at the same time and fill the memory do not wait for ea
     });
   for (const [at, one] of each.entries()) await one.send(frames[at]!.subarray(0, begin));
   expect(world.broker.api.memory.usedBytes).toBe(5 * 256 * KIB);
-  for (const [at, one] of each.entries()) await one.send(frames[at]!.subarray(begin));
-  await each[4]!.end(4);
-  await world.pass(1);
-  for (const at of [0, 1]) await each[at]!.end(at);
+  for (const [at, one] of each.entries()) await one.send(frames[at]!.subarray(begin, middle));
+  for (const at of [4, 0, 1]) {
+    await each[at]!.send(frames[at]!.subarray(middle));
+    await each[at]!.end(at);
+    await world.pass(1);
+  }
   expect(each.map((one) => one.wire.answered)).toEqual([[0], [1], [], [], [4]]);
   const refused = each.flatMap((one) => one.refused);
   expect(refused).toEqual(['queued.max.request.bytes', 'queued.max.request.bytes']);
@@ -180,6 +182,37 @@ test('nothing is read while the memory is full, and reading goes on when there i
   expect([world.begunIds(), world.wire.isPaused]).toEqual([[1], false]);
   await world.end(1);
   expect(world.memory.usedBytes).toBe(0);
+});
+
+test('paused connections together keep only a share of the memory, and the oldest ends', async () => {
+  const world = await BrokerWorld.open({ 'queued.max.request.bytes': '1MiB' });
+  const { memory } = world.broker.api;
+  const each = Array.from({ length: 8 }, () => new ConnectionWorld(world));
+  memory.hold(1280 * KIB);
+  for (const one of each) {
+    await one.send(framed(Buffer.alloc(200 * KIB)).subarray(0, 64 * KIB));
+    one.wire.bufferedBytes = 64 * KIB;
+    one.connection.chargeUnread();
+  }
+  expect(each.map(({ refused }) => refused.length)).toEqual([1, 1, 0, 0, 0, 0, 0, 0]);
+  expect(memory.unreadRequests.usedBytes()).toBe(6 * 128 * KIB);
+  for (const one of each) one.wire.bufferedBytes = 0;
+  memory.give(1280 * KIB);
+  await world.pass(1);
+  expect(memory.unreadRequests.size).toBe(0);
+});
+
+test('a response that stays unread while memory is short soon ends its connection', async () => {
+  const world = await ConnectionWorld.open({ 'queued.max.request.bytes': '1MiB' });
+  world.wire.isFull = true;
+  world.wire.isSlow = true;
+  await world.send(world.frame('Overlap', 1));
+  await world.end(1);
+  await world.world.pass(7_000);
+  expect(world.wire.end).toBe('open');
+  world.memory.hold(600 * KIB);
+  await world.world.pass(1_500);
+  expect([world.refused, world.wire.end]).toEqual([['kafka.stalled.reader.ms'], 'cut']);
 });
 
 test('a request that waited for memory in vain is given up, however often it was looked at', async () => {

@@ -96,6 +96,21 @@ function isResponse(frame: Buffer | null, port: number): void {
   });
 }
 
+test.each(['plain', 'secure'])('what a paused %s socket reads ahead is charged', async (kind) => {
+  const self = await open({}, kind === 'secure' ? serverTls : undefined);
+  const { memory } = self.world.broker.api;
+  const client = self[kind]();
+  await isServed(client, self.listener.address.port);
+  memory.hold(1.25 * memory.limitBytes);
+  const frame = Buffer.alloc(1024 ** 2);
+  frame.writeInt32BE(frame.length - 4);
+  client.socket.write(frame);
+  await vi.waitFor(
+    () => expect(memory.unreadRequests.usedBytes()).toBeGreaterThan(64 * 1024),
+    20_000,
+  );
+});
+
 test('clients are answered in frames of their own, however they cut theirs', async () => {
   const self = await open();
   const { listener } = self;

@@ -5,6 +5,7 @@ export class TwinWire implements Wire {
   /** What was written, a frame each. */
   readonly frames: Buffer[] = [];
   isPaused = false;
+  bufferedBytes = 0;
   end: 'open' | 'graceful' | 'cut' = 'open';
   /** Does not take more until `drain`. */
   isFull = false;

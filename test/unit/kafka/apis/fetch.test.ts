@@ -111,6 +111,18 @@ test('what an answer may carry is bounded by its client and by the broker, but f
   expect(await read(-1, -1)).toBe(1);
 });
 
+test('a response shrinks with the memory that is free', async () => {
+  const world = await open({ 'queued.max.request.bytes': '4MiB' });
+  for (let at = 0; at < 10; at++)
+    await world.world.produce([item('t', 1, makeBatch({ valueBytes: 50_000 }))]);
+  const batches = async () =>
+    offsetsIn(first(await fetch(world, 12, requestOf([{ partition: 1 }], { maxBytes: 1e6 }))))
+      .length;
+  expect(await batches()).toBe(5);
+  world.memory.hold(2 * 1024 ** 2);
+  expect(await batches()).toBe(2);
+});
+
 test('a fetch waits for records, and no longer than its client wants', async () => {
   const world = await open();
   const wait = { maxWaitMs: 500, minBytes: 1 };

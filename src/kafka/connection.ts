@@ -184,6 +184,11 @@ export class Connection {
     else this.#login.beginWithoutSasl(this.#deps.encryption?.certificate);
   }
 
+  /** Whether a request has begun to arrive but is not complete. */
+  get isInFrame(): boolean {
+    return this.#intake.isInFrame;
+  }
+
   data(bytes: Uint8Array): void {
     if (this.#isClosed) return;
     if (!this.#intake.isInFrame) this.#frameSinceMs = this.#deps.clock.monotonicMs();

@@ -2,6 +2,7 @@ import type { Clock, Timers } from '../env/ports.ts';
 import { ANONYMOUS } from '../model/caller.ts';
 import { servedApis } from './api-table.ts';
 import { type ApiTable, Connection, type Encryption, type Wire } from './connection.ts';
+import { ReadTurns } from './read-turns.ts';
 import type { ListenerFacts } from './request-context.ts';
 import { Speakers } from './speakers.ts';
 
@@ -22,6 +23,7 @@ export interface KafkaConnectionsDeps {
 
 /** All connections of Kafka clients to this broker, from every listener. */
 export class KafkaConnections {
+  readonly turns: ReadTurns;
   readonly #deps: KafkaConnectionsDeps;
   readonly #open = new Set<Connection>();
   /** Tracks each transactional producer's newest connection, to detect late requests. */
@@ -30,6 +32,7 @@ export class KafkaConnections {
 
   constructor(deps: KafkaConnectionsDeps) {
     this.#deps = deps;
+    this.turns = new ReadTurns(deps.timers);
   }
 
   get size(): number {

@@ -9,6 +9,7 @@ import { ConnectionLimits } from '../rpc/grpc/connection-limits.ts';
 import { type TlsError, tlsRefusal } from '../rpc/grpc/tls-refusal.ts';
 import type { Connection, Encryption, Wire } from './connection.ts';
 import type { KafkaConnections } from './kafka-connections.ts';
+import type { Reader } from './read-turns.ts';
 import type { ListenerFacts } from './request-context.ts';
 
 /**
@@ -145,10 +146,16 @@ export class KafkaListener {
       encryption,
     );
     socket.on('data', (bytes) => connection?.data(bytes));
+    const reader: Reader = {
+      mute: () => connection?.isInFrame || handleOf(socket)?.readStop(),
+      unmute: () => handleOf(socket)?.readStart(),
+    };
+    connections.turns.add(reader);
     // A paused socket reads ahead, and has no event for that.
     const push = socket.push.bind(socket);
     socket.push = (bytes: Buffer | null): boolean => {
       const wantsMore = push(bytes);
+      connections.turns.read(reader, bytes?.length ?? 0, facts.broker.memory);
       if (socket.readableLength > 0) connection?.chargeUnread();
       return wantsMore;
     };
@@ -156,12 +163,29 @@ export class KafkaListener {
     socket.on('end', () => connection?.closed());
     socket.on('close', () => {
       connection?.closed();
+      connections.turns.remove(reader);
       // A closed socket lives until a full garbage collection, and the quick ones would copy all
       // that it points to.
       connection = undefined;
     });
     socket.resume();
   }
+}
+
+interface SocketHandle {
+  /** False while Node has stopped it for a full buffer. */
+  readonly reading: boolean;
+  readStart(): void;
+  readStop(): void;
+}
+
+/**
+ * The handle of a socket that Node wants to read. `pause` still reads up to two chunks, so only the
+ * handle can leave all bytes in the kernel. Node's HTTP server stops its sockets in the same way.
+ */
+function handleOf(socket: Socket): SocketHandle | undefined {
+  const { _handle: handle } = socket as { _handle?: SocketHandle | null };
+  return socket.readable && handle?.reading ? handle : undefined;
 }
 
 /** Returns the function that does the TLS handshake on a socket, and then serves it. */

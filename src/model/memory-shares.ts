@@ -26,6 +26,10 @@ export const MEMORY_SHARES = {
   runningItems: 0.5,
   /** One read of a fetch stream. */
   streamRead: 0.125,
+  /** What reads of fetch streams leave free, so that clients that do not read stop no writes. */
+  spareForWrites: 0.125,
+  /** What all Kafka connections read before they pause for a turn. */
+  kafkaTurn: 0.125,
   /** The response to one Kafka fetch, as a fraction of what is still free. */
   kafkaFetch: 0.0625,
   /** The most that one request to schedule records counts for. */

@@ -49,9 +49,11 @@ export class MemoryBudget {
   /**
    * Takes memory for a request, or returns false. A request larger than the whole budget fits while
    * no memory is in use.
+   *
+   * @param spareBytes what must stay free beside it
    */
-  tryTake(bytes: number): boolean {
-    if (this.#usedBytes > 0 && this.#usedBytes + bytes > this.limitBytes) return false;
+  tryTake(bytes: number, spareBytes = 0): boolean {
+    if (this.#usedBytes > 0 && this.#usedBytes + bytes + spareBytes > this.limitBytes) return false;
     this.#usedBytes += bytes;
     return true;
   }

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { afterEach, expect, test, vi } from 'vitest';
 import { parseSettings } from '../../../src/config/parse-settings.ts';
@@ -27,6 +28,7 @@ afterEach(async () => {
 });
 
 class Opened {
+  readonly env = memoryEnv();
   readonly world: BrokerWorld;
   readonly connections: KafkaConnections;
   listener!: KafkaListener;
@@ -36,7 +38,7 @@ class Opened {
   constructor(world: BrokerWorld) {
     this.world = world;
     const onRefused = (reason: string) => this.refused.push(reason);
-    this.connections = new KafkaConnections({ ...memoryEnv(), onRefused });
+    this.connections = new KafkaConnections({ ...this.env, onRefused });
   }
 
   async listen(tls?: ListenerTls, address = '127.0.0.1:0', needsSasl = false): Promise<void> {
@@ -110,6 +112,28 @@ test.each(['plain', 'secure'])('what a paused %s socket reads ahead is charged',
     20_000,
   );
 });
+
+test.each(['plain', 'secure'])(
+  'after a turn of reading, %s sockets wait for the next',
+  async (kind) => {
+    const tls = kind === 'secure' ? serverTls : undefined;
+    const self = await open({ 'queued.max.request.bytes': '1MiB' }, tls);
+    const { port } = self.listener.address;
+    const [large, small] = [self[kind](), self[kind]()];
+    await isServed(small, port);
+    // While memory is short, the next turn waits for a timer.
+    self.world.broker.api.memory.hold(600 * 1024);
+    const padded = Buffer.concat([request, Buffer.alloc(140 * 1024)]);
+    padded.writeInt32BE(padded.length - 4);
+    await isServed(large, port);
+    const after = vi.spyOn(self.env.timers, 'after').mockReturnValue({ cancel() {} });
+    await large.ask(padded);
+    const served = isServed(small, port).then(() => 'served');
+    expect(await Promise.race([served, sleep(200, 'waits')])).toBe('waits');
+    after.mock.calls.find(([ms]) => ms === 50)[1]();
+    await served;
+  },
+);
 
 test('clients are answered in frames of their own, however they cut theirs', async () => {
   const self = await open();

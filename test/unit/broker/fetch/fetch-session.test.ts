@@ -423,11 +423,11 @@ test('who has read records that are lost is told where those begin that it does 
   expect(t.fetched.slice(1).map(({ error }) => error.name)).not.toContain('OFFSET_OUT_OF_RANGE');
 });
 
-test('reads wait for memory, which they take before they begin and give back', async () => {
+test('reads take memory before they begin, give it back, and leave an eighth to writes', async () => {
   const sessions = await Sessions.open(NO_CACHE);
   await sessions.produce(0, 3);
   const { memory } = sessions.world.broker.api;
-  const taken = memory.limitBytes - memory.usedBytes;
+  const taken = (7 / 8) * memory.limitBytes - memory.usedBytes;
   expect(memory.tryTake(taken)).toBe(true);
   const session = sessions.session();
   session.grant(MIB);

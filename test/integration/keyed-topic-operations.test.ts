@@ -103,3 +103,18 @@ test('a copy of a store has its events, ids and erasures, with versions and snap
   await run('produce to --format json', stdout);
   expect(`${(await to.entity(listing).load('a')).state}`).toBe('1,2,3,1,2,3');
 });
+
+test('the repeat of an append that a copy has split over batches gets its last version', async () => {
+  await using broker = await startBroker({ topics: { to: 'events' } });
+  await using client = await broker.connect();
+  const [producer, store] = [client.producer(), client.eventStore('to', { value: 'json' })];
+  const copy = (value, id) =>
+    producer.send({ topic: 'to', key: 'k', value, headers: id ? { 'varve-id': id } : {} });
+  const repeat = async () => (await store.append('k', [1, 2, 3], { ...ANY, id: 'a' })).version;
+  await copy('1', 'a');
+  await copy('2');
+  expect(await repeat()).toBe(1);
+  await copy('3');
+  await copy('not of that append');
+  expect(await repeat()).toBe(2);
+});

@@ -166,7 +166,7 @@ async function repeated(
   records: readonly KeyRecord[],
 ): Promise<AppendResult> {
   await keyed.committed(at);
-  const { records: stored, endOffset } = await readAppend(keyed.partition, at);
+  const { records: stored, endOffset } = await readAppend(keyed.partition, at, records.length);
   // Compaction and erasures remove records. The repeat then is all that tells of them.
   const given = placedAt(at, records);
   if (stored[0]?.offset !== at) return resultOf(keyed, given, true);

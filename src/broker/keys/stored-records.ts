@@ -99,18 +99,29 @@ function readsFor(offsets: readonly Offset[], span: number): PlannedRead[] {
   return reads;
 }
 
-/** What the log still has of the committed append that begins at an offset, and where that ends. */
+/**
+ * What the log still has of the committed append that begins at an offset, and where that ends.
+ * In a copy of a topic, one batch has many appends, each beginning with its id, and the last one may
+ * go on in the next batch.
+ *
+ * @param count its number of records, if known. Later batches are read only for that many.
+ */
 export async function readAppend(
   partition: Partition,
   at: Offset,
+  count = 1,
 ): Promise<{ readonly records: KeyRecord[]; readonly endOffset: number }> {
-  const { records, nextOffset } = await readFrom(partition, at, ONE_BATCH, (from) =>
-    Math.max(from, at),
-  );
-  // In a copy of a topic, one batch has many appends. Each begins with its id.
-  const next = records.find((record) => record.offset > at && beginsAppend(record));
-  const endOffset = next?.offset ?? nextOffset;
-  return { records: records.filter(({ offset }) => offset < endOffset), endOffset };
+  let records: KeyRecord[] = [];
+  for (let from = at; ; ) {
+    const read = await readFrom(partition, from, ONE_BATCH, (offset) => Math.max(offset, from));
+    const next = read.records.find((record) => record.offset > at && beginsAppend(record));
+    const limit = from === at ? Number.POSITIVE_INFINITY : at + count;
+    const endOffset = Math.min(next?.offset ?? read.nextOffset, limit);
+    records = records.concat(read.records.filter(({ offset }) => offset < endOffset));
+    if (next !== undefined || endOffset <= from || endOffset >= at + count)
+      return { records, endOffset };
+    from = endOffset as Offset;
+  }
 }
 
 /** The version that these records leave for each of their keys. */

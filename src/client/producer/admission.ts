@@ -73,9 +73,8 @@ export class Admission {
    * waited long, and those that a flush waits for must not linger.
    */
   appended(topic: TopicQueues, partition: number, firstSerial: number): void {
-    const queue = topic.queues[partition]!;
-    if (firstSerial <= this.#calls.flushedUpTo) this.#accumulator.closeOpen(queue);
-    else this.#accumulator.closeIfOld(queue);
+    this.#accumulator.closeIfOld(topic.queues[partition]!);
+    if (firstSerial <= this.#calls.flushedUpTo) void this.#accumulator.flush();
   }
 
   /** The calls that wait for a batch's outcome, each with the index of its record. */

@@ -238,6 +238,17 @@ test('flush resolves when all that was sent before has an outcome, and nothing l
   await run(Promise.all([first, second]));
 });
 
+test('records that a flush finds waiting for their topic share a batch, and do not linger', async () => {
+  const { cluster, client, run, wire, elapsedMs } = await clientWorld();
+  await cluster.addTopic('orders');
+  const producer = client.producer({ lingerMs: 60_000, alwaysLinger: true });
+  for (const value of numbers(0, 100)) void producer.send({ topic: 'orders', value });
+  await run(producer.flush());
+  expect(wire.produced.flatMap(batchesOf)).toHaveLength(1);
+  expect(await cluster.values('orders')).toEqual(numbers(0, 100));
+  expect(elapsedMs()).toBeLessThan(1000);
+});
+
 test('alwaysLinger holds back records for an idle leader, and sends its partitions together', async () => {
   const { client, run, pass, wire } = await clientWorld();
   await run(client.admin().createTopic({ name: 'orders', partitionCount: 2 }));

@@ -54,7 +54,8 @@ export class PartitionLine implements Applicant {
   addPlain(call: Call, item: PlainItem): void {
     this.#joinOrder(item);
     call.moveTo(this.#plain, item);
-    if (this.#plain.size === 1) this.#deps.admission.apply(this);
+    // Others may be about to follow. One at a time, each old call would get a batch of its own.
+    if (this.#plain.size === 1) this.#advanceSoon();
   }
 
   addWithId(call: Call, record: DeduplicatedRecord): void {

@@ -249,6 +249,19 @@ test('records that a flush finds waiting for their topic share a batch, and do n
   expect(elapsedMs()).toBeLessThan(1000);
 });
 
+test('records that have waited long for their topic share a batch', async () => {
+  const { cluster, client, run, pass, wire } = await clientWorld();
+  await cluster.addTopic('orders');
+  const isBack = Promise.withResolvers();
+  wire.aroundCall = (_, call) => isBack.promise.then(call);
+  const producer = client.producer();
+  const sends = numbers(0, 100).map((value) => producer.send({ topic: 'orders', value }));
+  await pass(10_000);
+  isBack.resolve();
+  await run(Promise.all(sends));
+  expect(wire.produced.flatMap(batchesOf)).toHaveLength(1);
+});
+
 test('alwaysLinger holds back records for an idle leader, and sends its partitions together', async () => {
   const { client, run, pass, wire } = await clientWorld();
   await run(client.admin().createTopic({ name: 'orders', partitionCount: 2 }));

@@ -4,7 +4,7 @@ import { ByteReader, CorruptError } from '../codec/reader.ts';
 import { nextTurn } from '../env/abortable.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 import { ANONYMOUS, type Caller } from '../model/caller.ts';
-import { memoryOwnerOf } from '../model/memory-pool.ts';
+import { evictUntilWithinLimit, memoryOwnerOf } from '../model/memory-pool.ts';
 import { CALLER_GONE } from '../rpc/error-message.ts';
 import type { Api, OpenRequest, RunRequest } from './api.ts';
 import { rawSaslMessage } from './apis/sasl-authenticate.ts';
@@ -213,7 +213,7 @@ export class Connection {
       memoryOwnerOf({ principal, clientId, host: this.#deps.peer }),
       bytes,
     );
-    while (pool.freeBytes < 0) pool.evictionOrder().next().value!.destroy();
+    evictUntilWithinLimit(pool);
   }
 
   /** The socket can take more bytes again. */

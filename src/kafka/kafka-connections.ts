@@ -2,8 +2,8 @@ import type { Clock, Timers } from '../env/ports.ts';
 import { ANONYMOUS } from '../model/caller.ts';
 import { servedApis } from './api-table.ts';
 import { type ApiTable, Connection, type Encryption, type Wire } from './connection.ts';
-import { ReadTurns } from './read-turns.ts';
 import type { ListenerFacts } from './request-context.ts';
+import { SocketTurns } from './socket-turns.ts';
 import { Speakers } from './speakers.ts';
 
 const apis: ApiTable = new Map(servedApis.map((api) => [api.key, api]));
@@ -23,7 +23,7 @@ export interface KafkaConnectionsDeps {
 
 /** All connections of Kafka clients to this broker, from every listener. */
 export class KafkaConnections {
-  readonly turns: ReadTurns;
+  readonly turns: SocketTurns;
   readonly #deps: KafkaConnectionsDeps;
   readonly #open = new Set<Connection>();
   /** Tracks each transactional producer's newest connection, to detect late requests. */
@@ -32,7 +32,7 @@ export class KafkaConnections {
 
   constructor(deps: KafkaConnectionsDeps) {
     this.#deps = deps;
-    this.turns = new ReadTurns(deps.timers);
+    this.turns = new SocketTurns(deps.timers);
   }
 
   get size(): number {

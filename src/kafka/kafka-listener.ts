@@ -9,8 +9,8 @@ import { ConnectionLimits } from '../rpc/grpc/connection-limits.ts';
 import { type TlsError, tlsRefusal } from '../rpc/grpc/tls-refusal.ts';
 import type { Connection, Encryption, Wire } from './connection.ts';
 import type { KafkaConnections } from './kafka-connections.ts';
-import type { Reader } from './read-turns.ts';
 import type { ListenerFacts } from './request-context.ts';
+import type { Reader } from './socket-turns.ts';
 
 /**
  * Certificate and key in PEM. With `ca`, clients that do not log in with SASL must present a

@@ -106,6 +106,13 @@ export class MemoryPool<Holder> {
   }
 }
 
+/** Destroys holders in the order of eviction. Each must release its reservation at once. */
+export function evictUntilWithinLimit<Holder extends { destroy(): void }>(
+  pool: MemoryPool<Holder>,
+): void {
+  while (pool.freeBytes < 0) pool.evictionOrder().next().value!.destroy();
+}
+
 function newAccount<Holder>(name: string, parent: Account<Holder> | undefined): Account<Holder> {
   return { name, parent, children: new Map(), holders: new Map(), bytes: 0 };
 }

@@ -1,5 +1,9 @@
 import type { ServerHttp2Stream } from 'node:http2';
-import type { MemoryOwner, MemoryPool } from '../../model/memory-pool.ts';
+import {
+  evictUntilWithinLimit,
+  type MemoryOwner,
+  type MemoryPool,
+} from '../../model/memory-pool.ts';
 import type { UnreadMessages } from '../transport.ts';
 import type { Arrival } from './arrival-turns.ts';
 import { MIN_WINDOW_BYTES, type ReceiveWindow, SERVER_WINDOW_BYTES } from './receive-window.ts';
@@ -111,7 +115,7 @@ export class UnreadRequests implements UnreadMessages, BusyStream, Arrival {
       this.#stream.prependListener('data', this.#update).once('close', this.#update);
     this.#isCharged = true;
     this.#update();
-    while (pool.freeBytes < 0) pool.evictionOrder().next().value!.destroy();
+    evictUntilWithinLimit(pool);
   }
 
   readonly #update = (): void => {

@@ -17,7 +17,7 @@ export interface Reader {
  * otherwise read from thousands of sockets in one turn of the event loop, and the garbage of the
  * refused requests would outrun its collection.
  */
-export class ReadTurns {
+export class SocketTurns {
   readonly #timers: Timers;
   /** The one that has read last comes last. */
   readonly #readers = new Set<Reader>();

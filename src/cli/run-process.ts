@@ -34,7 +34,9 @@ export async function runProcess(): Promise<void> {
       return await nodeHttp(request);
     },
     startServer: async (options) => {
-      const { unseenHeapLimit } = await import('../server/process-memory.ts');
+      const { processMemory, unseenHeapLimit } = await import('../server/process-memory.ts');
+      const { guardAgainstGarbage } = await import('./process/garbage-guard.ts');
+      guardAgainstGarbage(env.timers, (await processMemory()).realBytes);
       heapLimitBytes = await unseenHeapLimit();
       const { startServer } = await import('../server/main.ts');
       return await startServer(options);

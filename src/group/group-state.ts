@@ -1,3 +1,4 @@
+import { FIXED_BYTES } from '../model/fixed-costs.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { PersistentMap } from '../model/persistent-map.ts';
 import type { CommittedOffset, GroupRecord, StoredGroup } from './group-records.ts';
@@ -101,8 +102,13 @@ const offsetBytes = (offset: PartitionOffset | null | undefined): number =>
 const groupBytes = (groupId: string, members: number): number =>
   900 + 2 * groupId.length + 2_000 * members;
 
+/** Each topic that is read is in an assignment, in its target and among the owners. */
 const modernBytes = (group: ModernGroup | undefined): number =>
-  group ? groupBytes(group.groupId, group.members.size) : 0;
+  group
+    ? groupBytes(group.groupId, group.members.size) +
+      2 * FIXED_BYTES.subscribedName * group.nameCount +
+      700 * group.owners.size
+    : 0;
 
 const classicBytes = (groupId: string, group: StoredGroup | null | undefined): number =>
   group?.members.reduce(

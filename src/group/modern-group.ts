@@ -23,6 +23,7 @@ export interface ModernMember extends MemberMetadata, MemberAssignment {
 
 /** A subscription that one or more members share. */
 export interface Subscription {
+  readonly key: string;
   readonly names: readonly string[];
   readonly expression: string | null;
   readonly memberCount: number;
@@ -43,6 +44,8 @@ export interface ModernGroup {
   readonly instances: PersistentMap<string, string>;
   /** Members mostly share their subscription, so there are few of these. */
   readonly subscriptions: PersistentMap<string, Subscription>;
+  /** The names in all subscriptions together. */
+  readonly nameCount: number;
   readonly expressions: PersistentMap<string, ResolvedExpression>;
   /** The target assignment of each member, by member id. */
   readonly targets: PersistentMap<string, Assignment>;
@@ -75,6 +78,7 @@ export const emptyGroup = (groupId: string): ModernGroup => ({
   metadataHash: 0n,
   changedMs: 0,
   targetEpoch: 0,
+  nameCount: 0,
   members: new PersistentMap(),
   instances: new PersistentMap(),
   subscriptions: new PersistentMap(),
@@ -137,15 +141,19 @@ function withMember(
   metadata: MemberMetadata,
 ): Partial<ModernGroup> {
   const before = group.members.get(memberId);
-  const { instanceId, subscribedTopicNames: names, subscribedTopicRegex: expression } = metadata;
-  const subscription = subscriptionKey(metadata);
-  const member = { ...(before ?? nothingAssigned), ...metadata, memberId, subscription };
-  const { subscriptions } = withoutSubscription(group, before);
-  const memberCount = (subscriptions.get(subscription)?.memberCount ?? 0) + 1;
+  const { instanceId, subscribedTopicNames, subscribedTopicRegex: expression } = metadata;
+  const { subscriptions, nameCount } = withoutSubscription(group, before);
+  const ownKey = subscriptionKey(metadata);
+  const known = subscriptions.get(ownKey);
+  // Members point to one copy of the names and of their key, as both may be long.
+  const { key = ownKey, names = subscribedTopicNames, memberCount = 0 } = known ?? {};
+  const shared = { subscription: key, subscribedTopicNames: names };
+  const member = { ...(before ?? nothingAssigned), ...metadata, memberId, ...shared };
   return {
     members: group.members.set(memberId, member),
     instances: instanceId === null ? group.instances : group.instances.set(instanceId, memberId),
-    subscriptions: subscriptions.set(subscription, { names, expression, memberCount }),
+    subscriptions: subscriptions.set(key, { key, names, expression, memberCount: memberCount + 1 }),
+    nameCount: nameCount + (known === undefined ? names.length : 0),
   };
 }
 
@@ -165,14 +173,17 @@ const subscriptionKey = (metadata: MemberMetadata): string =>
   JSON.stringify([metadata.subscribedTopicRegex, ...metadata.subscribedTopicNames]);
 
 function withoutSubscription(
-  { subscriptions }: ModernGroup,
+  { subscriptions, nameCount }: ModernGroup,
   member: ModernMember | undefined,
-): Pick<ModernGroup, 'subscriptions'> {
+): Pick<ModernGroup, 'subscriptions' | 'nameCount'> {
   const known = member && subscriptions.get(member.subscription);
-  if (known === undefined) return { subscriptions };
+  if (known === undefined) return { subscriptions, nameCount };
   const memberCount = known.memberCount - 1;
   const left = memberCount === 0 ? null : { ...known, memberCount };
-  return { subscriptions: setOrDelete(subscriptions, member!.subscription, left) };
+  return {
+    subscriptions: setOrDelete(subscriptions, known.key, left),
+    nameCount: nameCount - (left === null ? known.names.length : 0),
+  };
 }
 
 function withAssignment(

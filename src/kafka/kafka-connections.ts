@@ -35,6 +35,10 @@ export class KafkaConnections {
     this.turns = new SocketTurns(deps.timers);
   }
 
+  get timers(): Timers {
+    return this.#deps.timers;
+  }
+
   get size(): number {
     return this.#open.size;
   }

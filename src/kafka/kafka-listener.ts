@@ -6,7 +6,9 @@ import {
 } from 'node:tls';
 import { type Address, formatAddress, parseAddress } from '../rpc/address.ts';
 import { ConnectionLimits } from '../rpc/grpc/connection-limits.ts';
-import { type TlsError, tlsRefusal } from '../rpc/grpc/tls-refusal.ts';
+import { awaitFirstBytes } from '../rpc/tls/first-byte.ts';
+import type { TlsConnections } from '../rpc/tls/tls-connections.ts';
+import { type TlsError, tlsRefusal } from '../rpc/tls/tls-refusal.ts';
 import type { Connection, Encryption, Wire } from './connection.ts';
 import type { KafkaConnections } from './kafka-connections.ts';
 import type { ListenerFacts } from './request-context.ts';
@@ -26,6 +28,7 @@ export interface ListenerTls {
 
 export interface KafkaListenOptions {
   readonly tls?: ListenerTls;
+  readonly tlsConnections?: TlsConnections | undefined;
   /** Accepted connections are served only when this resolves; at once if it is missing. */
   readonly begun?: Promise<void>;
   /**
@@ -47,12 +50,19 @@ export class KafkaListener {
   private constructor(
     connections: KafkaConnections,
     facts: ListenerFacts,
-    { tls, begun, onRefused }: KafkaListenOptions,
+    { tls, tlsConnections, begun, onRefused }: KafkaListenOptions,
   ) {
     const limits = new ConnectionLimits(facts.config);
     const serve = (socket: Socket, encryption?: Encryption): void =>
       this.#serve(socket, connections, facts, encryption);
-    const open = tls === undefined ? serve : handshaking(tls, facts, serve, onRefused);
+    let open = serve;
+    if (tls !== undefined) {
+      const server = tlsServerOf(tls, facts, serve, onRefused);
+      const isListening = (): boolean => this.#server.listening;
+      const own = { handshakeTimeoutMs: HANDSHAKE_MS, tlsConnections, onRefused, isListening };
+      awaitFirstBytes(server, { ...own, protocol: 'kafka' }, connections.timers);
+      open = (socket) => void server.emit('connection', socket);
+    }
     // The quota comes before the TLS handshake, which is what makes a connection costly.
     const openInSlice = (socket: Socket, address: string): void =>
       connections.awaitQuota(address, facts, (isAdmitted) => {
@@ -188,13 +198,13 @@ function handleOf(socket: Socket): SocketHandle | undefined {
   return socket.readable && handle?.reading ? handle : undefined;
 }
 
-/** Returns the function that does the TLS handshake on a socket, and then serves it. */
-function handshaking(
+/** A server that listens nowhere. It does the handshake on the sockets that it is given. */
+function tlsServerOf(
   tls: ListenerTls,
   { needsSasl }: ListenerFacts,
   serve: (socket: Socket, encryption: Encryption) => void,
   onRefused: KafkaListenOptions['onRefused'],
-): (socket: Socket) => void {
+): Server {
   const requestCert = tls.ca !== undefined && !needsSasl;
   const options = { handshakeTimeout: HANDSHAKE_MS, requestCert, ...secureContextOf(tls) };
   const server = createTlsServer(options, (socket) => {
@@ -208,7 +218,7 @@ function handshaking(
     socket.destroy();
   });
   tls.whenRenewed?.(() => server.setSecureContext(secureContextOf(tls)));
-  return (socket) => server.emit('connection', socket);
+  return server;
 }
 
 const secureContextOf = ({ cert, key, ca }: ListenerTls): SecureContextOptions => ({

@@ -12,6 +12,8 @@ export const FIXED_BYTES = {
   connection: 7_000,
   /** One partition that a streaming fetch reads. */
   position: 500,
+  /** A topic that a member or a group subscribes to by name. */
+  subscribedName: 60,
   /** A long poll for one key. */
   keyWait: 5_000,
 } as const;

@@ -136,6 +136,7 @@ function shrink(pool: MemoryPool<StateHolder>, targetBytes: number): void {
 export interface StateLimits {
   readonly heapBytes: number;
   readonly offHeapBytes: number;
+  readonly tlsBytes: number;
 }
 
 /** The one budget for all that grows with the use of a node. Pure. */
@@ -144,9 +145,12 @@ export class StateBudget {
   readonly heap: StatePool;
   /** Typed arrays. */
   readonly offHeap: StatePool;
+  /** What Node holds for the TLS connections of clients. */
+  readonly tls: StatePool;
 
-  constructor({ heapBytes, offHeapBytes }: StateLimits, defer: Defer) {
+  constructor({ heapBytes, offHeapBytes, tlsBytes }: StateLimits, defer: Defer) {
     this.heap = new StatePool(heapBytes, defer);
     this.offHeap = new StatePool(offHeapBytes, defer);
+    this.tls = new StatePool(tlsBytes, defer);
   }
 }

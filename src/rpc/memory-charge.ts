@@ -28,6 +28,12 @@ export class MemoryCharge {
     return this.#bytes;
   }
 
+  /** Gives back a part of what is no reserve. */
+  give(bytes: number): void {
+    this.#bytes -= bytes;
+    this.#memory.give(bytes);
+  }
+
   giveBack(): void {
     const bytes = this.#bytes;
     this.#bytes = 0;

@@ -1,3 +1,5 @@
+import type { Socket } from 'node:net';
+import type { Writable } from 'node:stream';
 import type { Caller } from '../model/caller.ts';
 import type { ApiError } from '../model/errors.ts';
 import type { MemoryPool } from '../model/memory-pool.ts';
@@ -102,6 +104,7 @@ export interface ListenOptions extends ConnectOptions {
   readonly stalledReaderMs: number;
   /** With `tls`: connections without TLS are served, too. */
   readonly takesPlain?: boolean;
+  readonly tlsConnections?: TlsBudget;
   /** With `tls.ca`: clients without a valid certificate may connect, too. */
   readonly isCertificateOptional?: boolean;
   /**
@@ -128,6 +131,19 @@ export type CallLimits = Pick<
 
 /** `detail` is the part that differs each time. */
 export type OnRefused = (limit: string, peer: string, detail?: string) => void;
+
+export type SocketEnds = Pick<
+  Socket,
+  'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort'
+>;
+
+/** Keeps the memory of TLS connections within a limit. */
+export interface TlsBudget {
+  /** Charges a connection until it closes. False if there is no room for it. */
+  admit(socket: Socket, isHttp2: boolean): boolean;
+  /** Slices what is written to `stream`, if the connection with these ends was admitted. */
+  limitWrites(stream: Writable, ends: SocketEnds): void;
+}
 
 export interface StreamAccount {
   /** The setting that limits it. */

@@ -21,6 +21,7 @@ const BASE_HEAP_BYTES = 40 * MIB;
 /** Of the remaining heap. Requests, growing maps and the garbage collector need the rest. */
 const STATE_HEAP_SHARE = 0.7;
 const STATE_OFF_HEAP_SHARE = 1 / 8;
+const STATE_TLS_SHARE = 0.3;
 const MIN_STATE_MIB = 8;
 
 /** A request that is larger than one of these would be refused for ever. */
@@ -88,6 +89,7 @@ export function fitState(given: GivenSettings, memory: ProcessMemory): GivenSett
   return new Map([
     [stateSettings.heapBytes.key, derived(STATE_HEAP_SHARE * (memory.heapBytes - BASE_HEAP_BYTES))],
     [stateSettings.offHeapBytes.key, derived(STATE_OFF_HEAP_SHARE * memory.realBytes)],
+    [stateSettings.tlsBytes.key, derived(STATE_TLS_SHARE * memory.realBytes)],
     ...given,
   ]);
 }

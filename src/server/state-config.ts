@@ -19,6 +19,12 @@ export const stateSettings: SettingGroup<StateLimits> = {
     min: 1024,
     doc: 'Memory outside the heap for such state: indexes, and records that queues have read ahead. Above it, the node drops what it can read again. Unless it is set, a node takes an eighth of its memory.',
   }),
+  tlsBytes: setting.bytes({
+    key: 'state.tls.bytes',
+    default: 1024 ** 3,
+    min: 1024 ** 2,
+    doc: 'Memory for the TLS connections of clients. Above it, the node closes the least recently used of those whose buffers have grown, and at last refuses new ones. Unless it is set, a node takes 30% of its memory.',
+  }),
 };
 
 export const stateBudgetOf = (settings: GivenSettings, timers: Timers): StateBudget =>

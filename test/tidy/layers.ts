@@ -116,7 +116,7 @@ export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
     // A cluster for trying things out has processes of its own.
     [
       ...['node:child_process', 'node:fs/promises', 'node:module', 'node:process'],
-      ...['node:perf_hooks', 'node:readline', 'node:tty', 'node:v8'],
+      ...['node:perf_hooks', 'node:readline', 'node:tty', 'node:v8', 'node:vm'],
     ],
   ],
   // A test broker has its files in memory, but reads the file for `apply` from the disk.

@@ -36,6 +36,7 @@ import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { COMPACTION_LEVEL } from '../../model/features.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
+import { StateAccount } from '../../model/state-account.ts';
 import type { StateBudget } from '../../model/state-budget.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { Background } from '../../telemetry/background.ts';
@@ -200,8 +201,9 @@ export class GroupCoordinator implements TopicListener {
     }
     const shard = await this.#shardToBegin(named(groupId), Errors.INCONSISTENT_GROUP_PROTOCOL);
     const memberId = membership.memberId || this.#newMemberId(clientId);
-    const scheduling = { timers: this.#deps.timers, slices: this.#slices };
-    return new GroupMember(shard, scheduling, { ...membership, memberId }, sink);
+    const memory = new StateAccount(this.#deps.stateBudget, 'streams', '');
+    const deps = { timers: this.#deps.timers, slices: this.#slices, memory };
+    return new GroupMember(shard, deps, { ...membership, memberId }, sink);
   }
 
   async describeModern(groupId: string): Promise<DescribedModernGroup> {

@@ -7,7 +7,9 @@ import type { HeartbeatResponse } from '../../group/modern-heartbeat.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import type { OffsetToCommit } from '../../group/offset-rules.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
+import { FIXED_BYTES } from '../../model/fixed-costs.ts';
 import type { TopicId, TopicPartition } from '../../model/ids.ts';
+import type { StateAccount } from '../../model/state-account.ts';
 import type { GroupShard } from './group-shard.ts';
 
 /** What a member sends to join a group, or to go on after it has lost its connection. */
@@ -49,6 +51,13 @@ export interface MemberSink {
   failed(error: unknown): void;
 }
 
+interface GroupMemberDeps {
+  readonly timers: Timers;
+  readonly slices: TimeSlices;
+  /** Of this member alone. */
+  readonly memory: StateAccount;
+}
+
 /**
  * A member whose connection stays open, so that it hears of changes at once. The group treats it as
  * any KIP-848 member: after a change, this class sends a heartbeat in its name.
@@ -57,6 +66,7 @@ export class GroupMember {
   readonly #shard: GroupShard;
   readonly #timers: Timers;
   readonly #slices: TimeSlices;
+  readonly #memory: StateAccount;
   readonly #membership: Membership;
   readonly #sink: MemberSink;
   #memberEpoch: number;
@@ -79,13 +89,14 @@ export class GroupMember {
 
   constructor(
     shard: GroupShard,
-    { timers, slices }: { readonly timers: Timers; readonly slices: TimeSlices },
+    { timers, slices, memory }: GroupMemberDeps,
     membership: Membership,
     sink: MemberSink,
   ) {
     this.#shard = shard;
     this.#timers = timers;
     this.#slices = slices;
+    this.#memory = memory;
     this.#membership = membership;
     this.#sink = sink;
     this.#memberEpoch = membership.memberEpoch;
@@ -102,7 +113,8 @@ export class GroupMember {
 
   /** @throws ApiError if the member is refused */
   join(): Promise<MemberNews> {
-    const { groupId, memberId, ownedPartitions } = this.#membership;
+    const { groupId, memberId, ownedPartitions, subscribedTopicNames: names } = this.#membership;
+    this.#memory.charge(FIXED_BYTES.subscribedName * (names?.length ?? 0));
     this.#unwatch = this.#shard.modern.watch(groupId, memberId, {
       changed: () => this.#lookSoon(),
       replaced: () =>
@@ -158,6 +170,7 @@ export class GroupMember {
   /** The connection has ended. The member may come back within its session. */
   close(): void {
     this.#isClosed = true;
+    this.#memory.charge(0);
     this.#unwatch();
     this.#unwatchOffsets();
   }

@@ -6,12 +6,13 @@ import type { Metrics } from '../../telemetry/metrics.ts';
 /** The alert `VarveMemoryLow` has the same share. */
 const WARNING_SHARE = 0.8;
 
-const poolsOf = ({ heap, offHeap }: StateBudget) => Object.entries({ heap, 'off-heap': offHeap });
+const poolsOf = ({ heap, offHeap, tls }: StateBudget) =>
+  Object.entries({ heap, 'off-heap': offHeap, tls });
 
 export function registerStateMetrics(metrics: Metrics, budget: StateBudget): void {
   const used = metrics.gauge(
     'varve_state_bytes',
-    'Estimated memory of each kind of state, heap or off-heap, with caches.',
+    'Estimated memory of each kind of state, in heap, off-heap or tls, with caches.',
     ['memory', 'kind'],
   );
   const held = metrics.gauge('varve_state_held_bytes', 'State that is no cache.', ['memory']);

@@ -113,7 +113,7 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
     needs: subscribe,
     async run(context, membership, sink) {
       // The watch begins first, as the right may end while the coordinator loads.
-      watchRights(context, subscribe(membership), (error) => sink.failed(error));
+      watchRights(context, [() => subscribe(membership)], (error) => sink.failed(error));
       return await context.groups.member({ ...membership, caller: context.caller }, sink);
     },
   },

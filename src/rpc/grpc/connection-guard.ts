@@ -2,10 +2,10 @@ import type { ServerHttp2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { Timers } from '../../env/ports.ts';
+import { type TlsError, tlsRefusal } from '../tls/tls-refusal.ts';
 import type { ListenOptions } from '../transport.ts';
 import { ConnectionLimits } from './connection-limits.ts';
 import type { SocketServer } from './grpc-internals.ts';
-import { type TlsError, tlsRefusal } from './tls-refusal.ts';
 
 type Limits = Pick<
   ListenOptions,

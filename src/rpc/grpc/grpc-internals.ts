@@ -14,6 +14,7 @@ import type {
   ServerInterceptingCallInterface,
 } from '@grpc/grpc-js';
 import { totalLength } from '../../codec/pieces.ts';
+import type { Timers } from '../../env/ports.ts';
 import { realTime } from '../../env/real-time.ts';
 import { joined, toBuffer } from '../plain-bytes.ts';
 import type { ListenOptions } from '../transport.ts';
@@ -254,6 +255,22 @@ export function resetCall(call: ServerInterceptingCallInterface): boolean {
     stream.close(HTTP2_CANCEL);
   });
   return true;
+}
+
+/** How long a client that has lost a call for lack of memory may take to answer a ping. */
+const FROZEN_MS = 2_000;
+
+/**
+ * Like `resetCall`, and frees what the call has not sent. Node keeps that while the socket is full,
+ * so a client that reads nothing at all loses its connection.
+ */
+export function dropCall(call: ServerInterceptingCallInterface, timers: Timers): void {
+  const { session } = streamOf(call);
+  resetCall(call);
+  if (session === undefined || session.destroyed || session.closed) return;
+  const timer = timers.after(FROZEN_MS, () => session.destroy());
+  timer.unref();
+  session.ping(() => timer.cancel());
 }
 
 /**

@@ -21,6 +21,7 @@ import { isOutcome, refusalOf, rpcStatusOf, rpcStatusOfError } from '../error-me
 import { CallDemultiplexer } from '../multiplex/call-demultiplexer.ts';
 import { streamPathOf } from '../multiplex/frequent-calls.ts';
 import { toBuffer, toBytes } from '../plain-bytes.ts';
+import { awaitFirstBytes } from '../tls/first-byte.ts';
 import type {
   Admitted,
   CallLimits,
@@ -34,9 +35,8 @@ import type {
 } from '../transport.ts';
 import { ArrivalTurns } from './arrival-turns.ts';
 import { ConnectionGuard } from './connection-guard.ts';
-import { divertPlain } from './first-byte.ts';
 import { credentialsOf, takeAuthorization } from './grpc-headers.ts';
-import { replaceDecoder, resetCall, setUpSessions, streamOf } from './grpc-internals.ts';
+import { dropCall, replaceDecoder, setUpSessions, streamOf } from './grpc-internals.ts';
 import { checkedGrpcLibrary, grpcLibraryInUse } from './grpc-library.ts';
 import { type AdmittedCall, GrpcServerCall, peerName } from './grpc-server-call.ts';
 import { GrpcServerStream, type StreamHandler } from './grpc-server-stream.ts';
@@ -132,8 +132,11 @@ class GrpcListener implements Listener {
       plain.injectConnection(socket);
     };
     const isSetUp = setUpSessions(this.#server, options, (server) => {
-      if (options.takesPlain && server.setSecureContext)
-        divertPlain(server, onPlain, options, env.timers);
+      if (server.setSecureContext) {
+        const isListening = (): boolean => server.listening;
+        const own = { isListening, onPlain: options.takesPlain ? onPlain : undefined };
+        awaitFirstBytes(server, { ...options, ...own, protocol: 'grpc' }, env.timers);
+      }
       this.#guard.watch(server);
       server.prependListener('stream', takeAuthorization);
       options.tls?.whenRenewed?.(() => server.setSecureContext?.(secureContextOf(options.tls!)));
@@ -284,6 +287,7 @@ class GrpcListener implements Listener {
       // The rest of a smaller one is on its way already. A stranger must not get into the line.
       if (missingBytes > MIN_WINDOW_BYTES && unread.window !== undefined)
         turns.ask(unread, missingBytes);
+      if (unread.isStalled) intake.spare(MIN_WINDOW_BYTES);
       return messages;
     };
     if (!replaceDecoder(call, { write })) {
@@ -352,7 +356,7 @@ class GrpcListener implements Listener {
     intake.isKept = isOurs;
     const destroy = (): void => {
       sendQueue.close();
-      resetCall(call);
+      dropCall(call, this.#timers);
     };
     // The send queue ends a call only if its client does not read, and then no status would reach
     // it.

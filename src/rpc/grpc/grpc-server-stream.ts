@@ -13,7 +13,7 @@ import {
   type StreamEvents,
 } from '../transport.ts';
 import { routingIn } from './grpc-headers.ts';
-import { isBrokenOff, resetCall, sendMessage } from './grpc-internals.ts';
+import { dropCall, isBrokenOff, resetCall, sendMessage } from './grpc-internals.ts';
 import { peerName, type ServerCallbacks } from './grpc-server-call.ts';
 import { toGrpcStatus } from './grpc-status.ts';
 import type { MessageIntake } from './message-intake.ts';
@@ -116,7 +116,7 @@ export class GrpcServerStream implements MessageStream, SendingCall {
   destroy(status: RpcStatus): void {
     if (this.#outcome === undefined) this.#outcome = status;
     this.#sendQueue.close();
-    resetCall(this.#call);
+    dropCall(this.#call, this.#timers);
   }
 
   pause(): void {

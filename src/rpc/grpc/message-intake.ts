@@ -50,6 +50,8 @@ export class MessageIntake {
   #streams: StreamAccount | undefined;
   #isClosed = false;
   #ticks = 0;
+  /** Of the arriving message, and not charged until more of it comes. */
+  #spareBytes = 0;
   /** This side has stopped reading, so the rest of a message is not due. */
   isPaused = false;
   /** Whether the message waits for its turn to arrive. */
@@ -98,6 +100,16 @@ export class MessageIntake {
   get missingBytes(): number {
     const hasBegun = this.#pieceBytes >= BLOCK_BYTES && !this.#isClosed;
     return hasBegun ? this.#messageBytes - this.#pieceBytes : 0;
+  }
+
+  /**
+   * Gives back up to `bytes` of the arriving message while it waits for its turn. The first parts
+   * of thousands would otherwise fill the memory, and none could ever arrive whole.
+   */
+  spare(bytes: number): void {
+    if (this.#isClosed || this.#spareBytes > 0) return;
+    this.#spareBytes = Math.min(bytes, this.#pieceBytes);
+    this.#arriving.give(this.#spareBytes);
   }
 
   /** The owner has received the oldest waiting message. */
@@ -158,7 +170,8 @@ export class MessageIntake {
 
   #readPiece(data: Buffer, at: number): number {
     const count = Math.min(this.#messageBytes - this.#pieceBytes, data.length - at);
-    if (!this.#hold(this.#arriving, count)) return count;
+    if (!this.#hold(this.#arriving, count + this.#spareBytes)) return count;
+    this.#spareBytes = 0;
     this.#pieceBytes += count;
     if (count >= SMALL_PIECE_BYTES) this.#pieces.push(data.subarray(at, at + count));
     else this.#gather(data.subarray(at, at + count));

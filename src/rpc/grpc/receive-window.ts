@@ -6,8 +6,8 @@ import type { Http2Session } from 'node:http2';
  * default of 64 KiB 100 %.
  */
 export const SERVER_WINDOW_BYTES: number = 2 * 1024 * 1024;
-/** HTTP/2's default. No window is narrower. */
-export const MIN_WINDOW_BYTES: number = 64 * 1024;
+/** No window is narrower. No budget covers it, so thousands of them must fit a small node. */
+export const MIN_WINDOW_BYTES: number = 16 * 1024;
 /** Bytes that a broker may send before a client has read them. */
 export const CLIENT_WINDOW_BYTES: number = 4 * 1024 * 1024;
 /** Beyond this, the credit of producers, consumers and followers limits the rate. */

@@ -9,6 +9,9 @@ import type { Arrival } from './arrival-turns.ts';
 import { MIN_WINDOW_BYTES, type ReceiveWindow, SERVER_WINDOW_BYTES } from './receive-window.ts';
 import type { BusyStream, WindowShares } from './window-shares.ts';
 
+/** A stream counts as busy whenever so much has arrived. */
+const BUSY_BYTES = 32 * 1024;
+
 /**
  * Watches what arrives on a call's stream. Node buffers a whole window for a call that is not read,
  * so what exceeds the narrowest window is charged to a pool. When that is full, its largest owner
@@ -100,11 +103,7 @@ export class UnreadRequests implements UnreadMessages, BusyStream, Arrival {
   #arrived(bytes: number): void {
     this.window?.arrived(bytes);
     this.#arrivedBytes += bytes;
-    if (
-      this.window !== undefined &&
-      !this.isStalled &&
-      this.#arrivedBytes >= MIN_WINDOW_BYTES / 2
-    ) {
+    if (this.window !== undefined && !this.isStalled && this.#arrivedBytes >= BUSY_BYTES) {
       this.#arrivedBytes = 0;
       this.#shares.noteBusy(this);
     }

@@ -27,15 +27,19 @@ export interface BusyStream {
  */
 export class WindowShares {
   readonly #memory: MemoryAccount;
+  readonly #timers: Timers;
   readonly #periods: PeriodicTask;
   readonly #windows = new Set<ReceiveWindow>();
   /** With whether it was busy in this period. */
   readonly #busy = new Map<BusyStream, boolean>();
+  /** Those that were busy in this turn. */
+  readonly #noted = new Set<BusyStream>();
   #idleShare = Number.POSITIVE_INFINITY;
   #busyShare = Number.POSITIVE_INFINITY;
 
   constructor(memory: MemoryAccount, timers: Timers) {
     this.#memory = memory;
+    this.#timers = timers;
     this.#periods = new PeriodicTask(
       { timers },
       {
@@ -60,12 +64,20 @@ export class WindowShares {
     return window;
   }
 
-  /** Half of the narrowest window has arrived on a stream. */
+  /** More than small messages have arrived on a stream. */
   noteBusy(stream: BusyStream): void {
     this.#busy.set(stream, true);
-    if (this.#newBusyShare !== this.#busyShare) this.#divide();
-    else stream.window?.setShare(this.#busyShare);
+    // A window cannot be taken back in time, so all streams of this turn are counted first.
+    if (this.#noted.size === 0) this.#timers.nextTurn(() => this.#widenNoted());
+    this.#noted.add(stream);
     this.#periods.start();
+  }
+
+  #widenNoted(): void {
+    if (this.#newBusyShare !== this.#busyShare) this.#divide();
+    for (const stream of this.#noted)
+      if (this.#busy.has(stream)) stream.window?.setShare(this.#busyShare);
+    this.#noted.clear();
   }
 
   /** It waits for its turn. Those that have one need the wide windows, to finish soon. */

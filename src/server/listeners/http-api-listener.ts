@@ -5,9 +5,9 @@ import type { Timers } from '../../env/ports.ts';
 import { HttpApi, type HttpApiDeps } from '../../http/http-api.ts';
 import { type HttpApiConfig, httpApiSettings } from '../../http/http-config.ts';
 import { ConnectionLimits } from '../../rpc/grpc/connection-limits.ts';
-import { divertPlain } from '../../rpc/grpc/first-byte.ts';
 import { secureContextOf } from '../../rpc/grpc/grpc-listener.ts';
-import { tlsRefusal } from '../../rpc/grpc/tls-refusal.ts';
+import { awaitFirstBytes } from '../../rpc/tls/first-byte.ts';
+import { tlsRefusal } from '../../rpc/tls/tls-refusal.ts';
 import type { ListenOptions } from '../../rpc/transport.ts';
 import { bind, MAX_HEADER_BYTES } from './http.ts';
 import { listening } from './listening.ts';
@@ -81,7 +81,9 @@ function createServer(options: ListenOptions, timers: Timers): Server {
   });
   // HTTP begins at this event, with any kind of socket.
   const onPlain = (socket: Socket): void => void server.emit('secureConnection', socket.resume());
-  if (options.takesPlain) divertPlain(server, onPlain, options, timers);
+  const isListening = (): boolean => server.listening;
+  const own = { isListening, onPlain: options.takesPlain ? onPlain : undefined };
+  awaitFirstBytes(server, { ...options, ...own, protocol: 'http' }, timers);
   return server;
 }
 

@@ -6,6 +6,7 @@ import { KafkaListener, type ListenerTls } from '../../kafka/kafka-listener.ts';
 import { endpointsOf } from '../../kafka/listener-endpoints.ts';
 import type { BrokerListener } from '../../metadata/metadata-records.ts';
 import { nodeCaller } from '../../model/caller.ts';
+import type { TlsConnections } from '../../rpc/tls/tls-connections.ts';
 import type { KafkaListenerPlan } from './kafka-listeners.ts';
 import { listening } from './listening.ts';
 
@@ -13,6 +14,7 @@ export interface KafkaServerDeps {
   readonly env: Env;
   readonly broker: BrokerApi;
   readonly config: KafkaConfig;
+  readonly tlsConnections?: TlsConnections;
   onRefused(reason: string, peer: string, detail?: string): void;
 }
 
@@ -81,7 +83,7 @@ export class KafkaServer {
   }
 
   async #listen(plan: KafkaListenerPlan, tls: ListenerTls | undefined): Promise<void> {
-    const { broker, config, onRefused } = this.#deps;
+    const { broker, config, tlsConnections, onRefused } = this.#deps;
     const { name, isTls, isSasl } = plan;
     const { describeCluster } = broker.as(nodeCaller);
     const begun = this.#begun.promise;
@@ -94,7 +96,7 @@ export class KafkaServer {
         needsSasl: isSasl,
         endpoints: (departed) => endpointsOf(describeCluster().brokers, name, departed),
       },
-      { onRefused, begun, ...(isTls && tls !== undefined ? { tls } : {}) },
+      { onRefused, begun, tlsConnections, ...(isTls && tls !== undefined ? { tls } : {}) },
     );
     const listener = await listening('kafka.listeners', plan.address, opening);
     this.#listeners.push(listener);

@@ -11,6 +11,7 @@ import { kafkaSettings } from '../../kafka/kafka-config.ts';
 import { topicLogDefaultSettings } from '../../log/topic-config.ts';
 import type { LoginConfig } from '../../login/login-config.ts';
 import type { NodeChannels } from '../../rpc/node-channels.ts';
+import { TlsConnections } from '../../rpc/tls/tls-connections.ts';
 import type {
   CallLimits,
   Listener,
@@ -106,9 +107,15 @@ export class Listeners {
 
   /** Opens the listeners for records. Their calls wait until `begin`. */
   async open(plan: ListenerPlan, broker: Broker, peers: NodeChannels | undefined): Promise<void> {
-    const options = await this.#openGrpc(plan, broker, peers);
+    const { env, onRefused } = this.#deps;
+    const tlsConnections = new TlsConnections(
+      broker.services.stateBudget.tls,
+      env.timers,
+      onRefused,
+    );
+    const options = await this.#openGrpc(plan, broker, peers, tlsConnections);
     await this.#openHttpApi(options, broker);
-    await this.#openKafka(plan, broker);
+    await this.#openKafka(plan, broker, tlsConnections);
   }
 
   begin(): void {
@@ -138,6 +145,7 @@ export class Listeners {
     { tls: { grpc: tls }, proxies }: ListenerPlan,
     broker: Broker,
     peers: NodeChannels | undefined,
+    tlsConnections: TlsConnections,
   ): Promise<ListenOptions> {
     const { env, transport, logger, onRefused } = this.#deps;
     const { grpcListener, insecure, tlsMode, tlsClientAuth } = this.#config;
@@ -176,6 +184,7 @@ export class Listeners {
       ...grpc,
       ...this.grpcLimits,
       proxies,
+      tlsConnections,
       takesPlain: tlsMode === 'optional',
       isCertificateOptional: tlsClientAuth === 'requested',
       reflection: grpc.reflectionEnabled,
@@ -207,7 +216,11 @@ export class Listeners {
     });
   }
 
-  async #openKafka({ kafka: plans, tls }: ListenerPlan, broker: Broker): Promise<void> {
+  async #openKafka(
+    { kafka: plans, tls }: ListenerPlan,
+    broker: Broker,
+    tlsConnections: TlsConnections,
+  ): Promise<void> {
     if (plans.length === 0) return;
     const { env, onRefused } = this.#deps;
     const { KafkaServer } = await import('./kafka-server.ts');
@@ -216,6 +229,7 @@ export class Listeners {
       env,
       broker: broker.api,
       config,
+      tlsConnections,
       onRefused,
     });
   }

@@ -13,7 +13,8 @@ export const texts = {
   decode: ({ value }) => (value === null ? undefined : Buffer.from(value).toString()),
 };
 
-export const largeBudget = () => new StateBudget({ heapBytes: 1e9, offHeapBytes: 1e9 }, () => {});
+export const largeBudget = () =>
+  new StateBudget({ heapBytes: 1e9, offHeapBytes: 1e9, tlsBytes: 1e9 }, () => {});
 
 export const settled = () => new Promise((resolve) => setImmediate(resolve));
 

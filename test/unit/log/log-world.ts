@@ -47,7 +47,7 @@ export const brokerConfig: LogConfig = {
 };
 
 export const budgetOf = ({ timers }: Env, limits: Partial<StateLimits> = {}): StateBudget =>
-  new StateBudget({ heapBytes: 2 ** 30, offHeapBytes: 2 ** 30, ...limits }, (evict) =>
+  new StateBudget({ heapBytes: 2 ** 30, offHeapBytes: 2 ** 30, tlsBytes: 0, ...limits }, (evict) =>
     timers.after(1, evict).unref(),
   );
 

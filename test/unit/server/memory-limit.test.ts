@@ -56,5 +56,5 @@ test('a node takes the limit of its process', async () => {
   const { entries } = await client.admin().describeBrokerConfigs();
   expect(entries.find(({ name }) => name === QUEUED).value).toBe(`${128 * MIB}`);
   const state = entries.filter(({ name }) => name.startsWith('state.'));
-  expect(state.map(({ value }) => value / MIB)).toEqual([375, 144]);
+  expect(state.map(({ value }) => value / MIB)).toEqual([375, 144, 345]);
 });

@@ -47,7 +47,10 @@ async function filtered(hiddenTo: number) {
       const ports = {
         timers,
         memory: new MemoryBudget(64 * MIB),
-        stateBudget: new StateBudget({ heapBytes: MIB, offHeapBytes: MIB }, () => {}),
+        stateBudget: new StateBudget(
+          { heapBytes: MIB, offHeapBytes: MIB, tlsBytes: MIB },
+          () => {},
+        ),
       };
       const session = new FetchSession({ creditBytes: MIB, messageBytes: MIB }, ports, lookup, {
         send: (fetched) => {

@@ -55,6 +55,18 @@ test('many large messages at once all arrive, although few fit into the memory',
   expect(memory.unreadRequests.size).toBe(0);
 });
 
+test('so do they if their first parts alone would fill it', async () => {
+  const { connect, streams } = await openGrpc({ memory: new MemoryBudget(1.5 * MIB) });
+  const clients = Array.from({ length: 60 }, () => new Recorder());
+  const open = clients.map((client) => connect().stream(STREAM, client));
+  await until('the streams are open', () => streams.length === 60);
+  for (const stream of open) stream.send(new Uint8Array(200_000));
+  const closes = () => clients.flatMap((client) => client.closes);
+  const hasAll = ({ messages }) => messages.length === 1;
+  await until('all have arrived', () => streams.every(hasAll) || closes().length > 0);
+  expect(closes()).toEqual([]);
+});
+
 test('while memory is short, a sender that stops halfway loses its turn', async () => {
   const memory = new MemoryBudget(4 * MIB);
   const { listener, connect, streams } = await openGrpc({ memory });

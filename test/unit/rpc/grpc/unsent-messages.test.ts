@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import * as http2 from 'node:http2';
+import { connect, createServer } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
 import { Errors } from '../../../../src/model/errors.ts';
@@ -57,6 +58,22 @@ const send = (side: ServerSide, messages: number, messageBytes: number): void =>
 };
 
 describe('what waits to be sent', () => {
+  test('is freed with the connection of a client that reads nothing at all', async () => {
+    const memory = new MemoryBudget(8 * MIB);
+    const world = await openGrpc({ memory }, { ownTimers: hurried(2_000) });
+    const [host, port] = world.listener.address.split(':');
+    const proxy = createServer((client) => {
+      const upstream = connect(Number(port), host).on('error', () => {});
+      client.on('error', () => {}).pipe(upstream.pause());
+      opened.push({ close: async () => void [client, upstream].map((each) => each.destroy()) });
+    }).listen(0, '127.0.0.1');
+    opened.push({ close: async () => void proxy.close() });
+    await once(proxy, 'listening');
+    const listener = { address: `127.0.0.1:${proxy.address().port}` };
+    send(await openStream({ ...world, listener }), 13, MIB);
+    await until(() => world.listener.connectionCount === 0);
+  });
+
   test('ends the call of the oldest message when all of it is too much, however little that is', async () => {
     const world = await openRefusing();
     const oldest = await openStream(world);

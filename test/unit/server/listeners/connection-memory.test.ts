@@ -9,7 +9,7 @@ import { clientWorld } from '../../../support/client-world.ts';
 
 test('the charge follows the connections until the node stops', async () => {
   const { env, pass } = await clientWorld();
-  const budget = new StateBudget({ heapBytes: 1e9, offHeapBytes: 1e9 }, () => {});
+  const budget = new StateBudget({ heapBytes: 1e9, offHeapBytes: 1e9, tlsBytes: 1e9 }, () => {});
   const stopping = new AbortController();
   let count = 1;
   chargeConnections(budget, () => count, env.timers, stopping.signal);
@@ -22,7 +22,10 @@ test('the charge follows the connections until the node stops', async () => {
 });
 
 test('idle streams take none of the memory of requests, and are refused when they fill the node', () => {
-  const budget = new StateBudget({ heapBytes: 40 * 1024 ** 2, offHeapBytes: 1e9 }, () => {});
+  const budget = new StateBudget(
+    { heapBytes: 40 * 1024 ** 2, offHeapBytes: 1e9, tlsBytes: 1e9 },
+    () => {},
+  );
   const streams = streamAccountOf(budget);
   const memory = { tryHold: () => false, give() {} };
   const refusals = [];

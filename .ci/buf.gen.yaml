@@ -22,6 +22,7 @@ inputs:
       - proto/varve/internal/v1/queue_state.proto
       - proto/varve/internal/v1/erasure.proto
       - proto/varve/internal/v1/cut.proto
+      - proto/varve/internal/v1/repair.proto
       - proto/varve/internal/v1/tier.proto
 plugins:
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]

@@ -4,6 +4,7 @@ import type { ControllerApi } from '../controller/api/controller-api.ts';
 import type { QuorumApi } from '../controller/api/quorum-api.ts';
 import type { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
+import type { Finding } from '../controller/repair/weaknesses.ts';
 import type { PauseStats } from '../env/pause-watch.ts';
 import type {
   Clock,
@@ -24,6 +25,7 @@ import type { StateBudget } from '../model/state-budget.ts';
 import type { LogEndRequest } from '../replication/log-ends.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
 import { ReplicaManager } from '../replication/replica-manager.ts';
+import type { RepairService } from '../rpc/generated/varve/internal/v1/repair.ts';
 import type { Channel } from '../rpc/transport.ts';
 import type { AuditLog } from '../telemetry/audit-log.ts';
 import type { Background } from '../telemetry/background.ts';
@@ -56,12 +58,14 @@ import { RefusalLog } from './monitoring/refusal-log.ts';
 import { askLogEnds, clusterEndOffsets, offsetRangesOf } from './offsets/end-offsets.ts';
 import { Departures } from './peers/departures.ts';
 import { PeerChannels } from './peers/peer-channels.ts';
-import { Peers, replicaSnapshotPeerMethods } from './peers/peer-services.ts';
+import { Peers, repairPeerMethods, replicaSnapshotPeerMethods } from './peers/peer-services.ts';
 import { CompressionQueue } from './produce/compression-queue.ts';
 import { Produce } from './produce/produce.ts';
 import { ProducerIds } from './produce/producer-ids.ts';
 import { Queues } from './queues/queues.ts';
+import { replicaReports } from './replicas/replica-reports.ts';
 import { UncleanElections } from './replicas/unclean-elections.ts';
+import { WitnessWaits } from './replicas/witness-waits.ts';
 import { Schedules } from './schedules/schedules.ts';
 import { ShareGroups } from './share/share-groups.ts';
 import { ShareSessions } from './share/share-sessions.ts';
@@ -98,6 +102,8 @@ export interface BrokerDeps extends Pick<TierDeps, 'tierConfig' | 'remoteStore'>
   /** The controller fences a broker that has sent no heartbeat for this long. */
   readonly sessionTimeoutMs: number;
   readonly pauseStats: PauseStats;
+  /** What automatic repair does or cannot do. Empty unless this node is the active controller. */
+  repairFindings(): Promise<readonly Finding[]>;
   /** All settings of the node, for clients that ask for them. */
   settings(): readonly SettingValue[];
   /**
@@ -154,6 +160,9 @@ export interface BrokerServices extends BrokerDeps, BrokerSettings {
   readonly shareGroups: ShareGroups;
   readonly shareSessions: ShareSessions;
   readonly uncleanElections: UncleanElections;
+  readonly witnessWaits: WitnessWaits;
+  /** What each broker says of its replicas. */
+  readonly reports: Peers<RepairService>;
   readonly topicPurges: TopicPurges;
   readonly departures: Departures;
   /** When the controller last answered a heartbeat. Infinite on a node that sends none. */
@@ -320,6 +329,10 @@ export function makeServices(
     isController: isActive,
     retainedFrom: (partition) => topicListeners.retainedFrom(partition),
   });
+  const reports = new Peers(repairPeerMethods, replicaReports({ ...deps, replicas }), {
+    ...deps,
+    nodeId,
+  });
   deps.logs.remote = tiers.remoteLogs;
   const topicListeners: TopicListeners = new TopicListeners(
     [groups, queues, deadLetters, deadLetterEraser, snapshotEraser, schedules, transactions, tiers],
@@ -357,6 +370,8 @@ export function makeServices(
     listings,
     producerIds,
     uncleanElections: new UncleanElections({ ...deps, image, isActive, logEnds }),
+    witnessWaits: new WitnessWaits({ ...deps, ...life, topicDefaults, reports, image, isActive }),
+    reports,
     topicPurges: new TopicPurges({
       ...deps,
       topicListeners,

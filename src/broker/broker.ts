@@ -4,7 +4,13 @@ import type { Log } from '../log/log.ts';
 import { canDegrade, type MetadataImage } from '../metadata/image.ts';
 import type { DiskReport } from '../model/disk-report.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
-import { type BrokerEpoch, NO_BROKER_EPOCH, type NodeId, type Offset } from '../model/ids.ts';
+import {
+  type BrokerEpoch,
+  type DamagedReplica,
+  NO_BROKER_EPOCH,
+  type NodeId,
+  type Offset,
+} from '../model/ids.ts';
 import { type BrokerApi, brokerApi } from './broker-api.ts';
 import { BrokerLifecycle } from './broker-lifecycle.ts';
 import {
@@ -13,8 +19,12 @@ import {
   type BrokerSettings,
   makeServices,
 } from './broker-services.ts';
+import { conflictsOf } from './replicas/replica-reports.ts';
 
 const LATE_PROBE_MS = 1_000;
+const CONFLICTS_MS = 2_000;
+/** In one heartbeat. */
+const MAX_CONFLICTS = 1_000;
 
 /**
  * The life cycle of a broker: it registers, carries out the metadata, stays in service and leaves.
@@ -35,6 +45,7 @@ export class Broker {
   /** Aborts a start that still waits for the controller. */
   readonly #ending = new AbortController();
   #hasLeftService = false;
+  #conflictsMs = Number.NEGATIVE_INFINITY;
   #controllerHeardMs = Number.POSITIVE_INFINITY;
 
   constructor(settings: BrokerSettings, deps: BrokerDeps) {
@@ -89,6 +100,7 @@ export class Broker {
     });
     this.services.replicas.start(brokerEpoch, metadata.image, servedEpoch);
     this.services.uncleanElections.start();
+    if (registration.isFenced) this.services.witnessWaits.start();
     this.services.topicListeners.follow(metadata.image);
     this.services.topicPurges.follow();
     if (registration.isFenced && !signal.aborted) await this.#live(brokerEpoch);
@@ -145,6 +157,7 @@ export class Broker {
             lastEventId: events.lastId,
             pauseMs: pauseStats.pauseMs,
             disk: this.#probeDisk(),
+            conflicts: this.#conflicts(),
           })
           .finally(() => probing.stop());
         if (response.news !== undefined) events.copy(response.news.events);
@@ -157,6 +170,14 @@ export class Broker {
       onReplaced: (error) => this.#replaced(error),
     });
     await this.#lifecycle.start().catch(unlessAborted(this.#ending.signal));
+  }
+
+  /** They are rare, and finding them takes a look at every replica. */
+  #conflicts(): DamagedReplica[] {
+    const { clock, replicas } = this.services;
+    if (clock.monotonicMs() - this.#conflictsMs < CONFLICTS_MS) return [];
+    this.#conflictsMs = clock.monotonicMs();
+    return conflictsOf(replicas).slice(0, MAX_CONFLICTS);
   }
 
   #probeDisk(): DiskReport | undefined {

@@ -3,11 +3,13 @@ import { isActive, type MetadataImage, replayAll } from '../metadata/image.ts';
 import type { MetadataRecord, PartitionRecord } from '../metadata/metadata-records.ts';
 import { NO_NODES } from '../metadata/record-fields.ts';
 import { firstLeaderEpoch } from '../metadata/recovery-gaps.ts';
+import { markRecords } from '../metadata/repair.ts';
 import { assert } from '../model/assert.ts';
 import type { NodeId, TopicId } from '../model/ids.ts';
 import { type Refusal, refuse } from '../model/refusal.ts';
 import type { ControllerConfig } from './controller-config.ts';
 import { MemoryAdmission } from './memory-admission.ts';
+import { ReplicaTotals } from './partitions/replica-totals.ts';
 import type { TopicConfigRules } from './topics/topic-configs.ts';
 import { tryRecords } from './trial.ts';
 
@@ -19,6 +21,16 @@ export interface DecisionContext {
   /** The voters of the metadata quorum. Some may not have registered as brokers yet. */
   readonly voters: readonly NodeId[];
 }
+
+/** What only the active controller knows of the brokers. */
+export interface Observed {
+  /** Whether it has been away for so long that it counts as lost. */
+  isGone(nodeId: NodeId): boolean;
+  /** How much its disk may still get; below 0 if it is too full. */
+  roomOf(nodeId: NodeId): number;
+}
+
+const NOTHING_OBSERVED: Observed = { isGone: () => false, roomOf: () => Number.POSITIVE_INFINITY };
 
 /**
  * The most records of one request. A request is one entry of the log, and all others wait while it
@@ -33,12 +45,20 @@ const MAX_RECORDS_PER_REQUEST = 20_000;
 export class ChangePlan {
   /** Where the records will be in the log. */
   readonly position: number;
+  readonly observed: Observed;
+  readonly #totals = new ReplicaTotals();
   readonly #records: MetadataRecord[] = [];
   readonly #memory: MemoryAdmission | undefined;
   #image: MetadataImage;
 
   /** @param stateHeapBytes see `ControllerConfig` */
-  constructor(image: MetadataImage, position: number, stateHeapBytes?: number) {
+  constructor(
+    image: MetadataImage,
+    position: number,
+    stateHeapBytes?: number,
+    observed: Observed = NOTHING_OBSERVED,
+  ) {
+    this.observed = observed;
     this.#memory = stateHeapBytes === undefined ? undefined : new MemoryAdmission(stateHeapBytes);
     this.#image = image;
     this.position = position;
@@ -47,6 +67,10 @@ export class ChangePlan {
   /** The metadata including the changes so far. */
   get image(): MetadataImage {
     return this.#image;
+  }
+
+  get totals(): ReturnType<ReplicaTotals['of']> {
+    return this.#totals.of(this.#image);
   }
 
   get records(): readonly MetadataRecord[] {
@@ -83,6 +107,17 @@ export class ChangePlan {
     this.#image = replayAll(this.#image, records, this.position);
     for (const record of records) this.#records.push(record);
   }
+}
+
+/** Pins the partitions of a topic from `firstIndex` on, whose brokers a request has chosen. */
+export function pinNew(plan: ChangePlan, topicId: TopicId, firstIndex: number): void {
+  const { image } = plan;
+  const marks = image.topics
+    .get(topicId)!
+    .partitions.flatMap((_, index) =>
+      index < firstIndex ? [] : markRecords(image, topicId, index, { isPinned: true }),
+    );
+  plan.addWithoutLimit(marks);
 }
 
 /**

@@ -1,7 +1,8 @@
 import type { AccessConfig } from '../access/access-config.ts';
 import { type SettingGroup, setting } from '../config/setting.ts';
+import { type RepairConfig, repairSettings } from './repair/repair-config.ts';
 
-export interface ControllerConfig {
+export interface ControllerConfig extends RepairConfig {
   readonly defaultPartitions: number;
   readonly defaultReplicationFactor: number;
   readonly maxPartitionsPerTopic: number;
@@ -21,6 +22,7 @@ export interface ControllerConfig {
 export const controllerSettings: SettingGroup<
   Omit<ControllerConfig, 'diskIgnoresCase' | 'stateHeapBytes' | 'access'>
 > = {
+  ...repairSettings,
   defaultPartitions: setting.int({
     key: 'num.partitions',
     default: 1,

@@ -2,7 +2,7 @@ import type { AnySettingGroup } from '../config/parse-settings.ts';
 import type { CommitListener, WriteResult } from '../coordinator/coordinator-runtime.ts';
 import type { ShardLog } from '../coordinator/shard-log.ts';
 import { PeriodicTask, type PeriodicTaskDeps } from '../env/periodic-task.ts';
-import type { Random } from '../env/ports.ts';
+import type { Clock, Random } from '../env/ports.ts';
 import { inertTopicSettings } from '../log/inert-settings.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
@@ -27,6 +27,7 @@ import type { EventLog } from './events/event-log.ts';
 import { eventsOf } from './events/events-of.ts';
 import { type ClusterIdentity, MetadataReplica } from './metadata-replica.ts';
 import { electPreferred } from './partitions/elect-leaders.ts';
+import { Observer } from './repair/observer.ts';
 import { type AdoptedLogs, adoptLogs } from './topics/adopt-logs.ts';
 import { TopicConfigRules } from './topics/topic-configs.ts';
 import { keepTopicDefaults } from './topics/topic-defaults.ts';
@@ -66,6 +67,7 @@ export class Controller {
   readonly #topicDefaults: ReadonlyMap<string, string>;
   #sessions: SessionKeeper | undefined;
   #degraded: DegradedBrokers | undefined;
+  #observer: Observer | undefined;
   readonly #leaving = new Set<NodeId>();
   /**
    * The brokers that leave at their own wish. Unlike `#leaving`, they may still have to be fenced.
@@ -175,6 +177,12 @@ export class Controller {
     });
   }
 
+  /** Starts to note how long brokers stay away, and how full they are. For clusters of several nodes. */
+  observe(clock: Clock): Observer {
+    this.#observer = new Observer(this.#context.config, clock, this.replica);
+    return this.#observer;
+  }
+
   /**
    * Writes a change that a broker itself asks for. The request also proves that the broker is
    * alive.
@@ -228,7 +236,10 @@ export class Controller {
           // A broker that stays in service does nothing because of the response.
           (response) => response?.isFenced === false && !isResigning,
         );
-        if (beat.disk !== undefined) this.#degraded?.reported(beat.nodeId, beat.disk);
+        if (beat.disk !== undefined) {
+          this.#degraded?.reported(beat.nodeId, beat.disk);
+          this.#observer?.noteDisk(beat.nodeId, beat.disk);
+        }
         if (result !== null) return result;
       }
     } finally {
@@ -302,7 +313,12 @@ export class Controller {
     reason?: Reason,
   ): Promise<Response> {
     return this.write((image, position) => {
-      const plan = new ChangePlan(image, position, this.#context.config.stateHeapBytes);
+      const plan = new ChangePlan(
+        image,
+        position,
+        this.#context.config.stateHeapBytes,
+        this.#observer,
+      );
       const response = decide(plan, this.#context);
       if (!validateOnly) planConsequences(plan, image, this.#context);
       return { records: validateOnly ? [] : plan.records, response };

@@ -39,6 +39,7 @@ const FENCE_TRIES = 80;
 export class QuorumAdmin implements QuorumApi {
   readonly #selfId: NodeId;
   readonly #leaving = new Map<NodeId, SerialQueue>();
+  readonly #voterChanges = new SerialQueue();
   readonly #quorum: AdministeredQuorum;
   readonly #timers: Timers;
 
@@ -85,12 +86,17 @@ export class QuorumAdmin implements QuorumApi {
     return this.#untilDone(member.id, (status) => this.#promote(member, status));
   }
 
+  /** Does nothing for a node that is no member, as the controller may have removed it by itself. */
   removeVoter(id: NodeId, force: boolean): Promise<void> {
     return this.#untilDone(id, (status) => {
       const member = memberOf(status.configuration, id);
-      if (member === undefined) throw refusalError('unknown-member', id);
-      return this.#remove(member, force, status);
+      return member === undefined ? null : this.#remove(member, force, status);
     });
+  }
+
+  /** Keeps an operator's change of the voters apart from the passing of a vote. */
+  whileChangingVoters(steps: () => Promise<void>): Promise<void> {
+    return this.#voterChanges.run(steps);
   }
 
   /** Runs the steps that take a node out, one such job at a time. */

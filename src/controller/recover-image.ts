@@ -1,10 +1,12 @@
 import type { MetadataImage } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import { EPOCH_GAP, PRODUCER_ID_GAP } from '../metadata/recovery-gaps.ts';
+import { cancelOwedVote, canRepair } from '../metadata/repair.ts';
 import { leaderEpoch, type NodeId, producerId } from '../model/ids.ts';
 import { fenceBrokers } from './brokers/fence-brokers.ts';
 import { ChangePlan } from './change-plan.ts';
 import { resignLeaderships } from './partitions/partition-changes.ts';
+import { repairSettings } from './repair/repair-config.ts';
 
 /**
  * The metadata with which one node continues after the majority of the voters was lost. All other
@@ -24,6 +26,12 @@ export function recoverImage(
   plan.addWithoutLimit(resignLeaderships(image, new Set(others), () => true));
   plan.addWithoutLimit(fenceBrokers(plan.image, others).records);
   plan.addWithoutLimit([...skipNumbers(plan.image)]);
+  // The recovered metadata may be old, and most nodes look gone.
+  if (canRepair(image))
+    plan.addWithoutLimit([
+      { type: 'broker-config', nodeId: null, key: repairSettings.repairMode.key, value: 'off' },
+      ...cancelOwedVote(image),
+    ]);
   return plan.image;
 }
 

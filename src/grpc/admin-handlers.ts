@@ -245,6 +245,7 @@ const describeTopic = (topic: TopicView): messages.TopicDescription => ({
   restore: topic.restore,
   partitions: topic.partitions.map((partition, index) => {
     const { inSync, offline, minInSync } = topic.healthOf(partition);
+    const marks = topic.marks?.get(index);
     return {
       partition: index,
       leaderId: partition.leader ?? -1,
@@ -255,6 +256,8 @@ const describeTopic = (topic: TopicView): messages.TopicDescription => ({
       removingIds: partition.removing,
       offlineIds: offline,
       minInSync,
+      ...(marks?.isPinned && { isPinned: true }),
+      ...(marks?.isAutomatic && { isMovingAutomatically: true }),
     };
   }),
 });

@@ -16,11 +16,12 @@ const NO_PROGRESS = { logStartOffset: 0, logEndOffset: 0, sizeBytes: 0, replicas
 
 /** The calls of `varve.v1.AdminService` that say where replicas are and which of them leads. */
 export const replicaTranslations: Translations<Pick<typeof adminMethods, ReplicaMethod>> = {
-  async reassignPartitions({ partitions, topics, drainedIds, validateOnly }, broker) {
+  async reassignPartitions({ partitions, topics, drainedIds, validateOnly, isPlanned }, broker) {
     const wanted = {
       partitions: partitions.map(({ replicaIds, ...each }) => ({ ...each, replicas: replicaIds })),
       topics,
       drained: drainedIds.map(nodeIdOf),
+      ...(isPlanned && { isPlanned }),
     };
     return toReassigned(await broker.reassignPartitions(wanted, validateOnly));
   },
@@ -35,8 +36,10 @@ export const replicaTranslations: Translations<Pick<typeof adminMethods, Replica
       ),
     ),
   }),
-  electLeaders: ({ partitions, unclean: isUnclean }, broker) =>
-    broker.electLeaders({ partitions, isUnclean }).then(toElected),
+  electLeaders: ({ partitions, unclean: isUnclean, withoutWitness }, broker) =>
+    broker
+      .electLeaders({ partitions, isUnclean, ...(withoutWitness && { withoutWitness }) })
+      .then(toElected),
   unregisterBroker: ({ nodeId }, broker) => broker.unregisterBroker(nodeIdOf(nodeId)).then(nothing),
   replaceBroker: ({ nodeId }, broker) => broker.replaceBroker(nodeIdOf(nodeId)).then(nothing),
 };

@@ -30,6 +30,8 @@ export interface TopicLogConfig extends Partial<TopicTierConfig> {
   readonly minInsyncReplicas: number;
   readonly uncleanLeaderElection: boolean;
   /** -1: no limit. */
+  readonly witnessWaitMs: number;
+  /** -1: no limit. */
   readonly retentionMs: number;
   /** -1: no limit. */
   readonly retentionBytes: number;
@@ -163,6 +165,12 @@ function declare(keyOf: KeyOf, unitKeys: UnitKeys = {}): SettingGroup<TopicDefau
       default: false,
       doc: 'Whether a replica that is behind may lead, within 10 s, when no other can. Acknowledged records that it lacks are lost. One that is empty or still being added needs `varve partition elect --unclean`.',
     }),
+    witnessWaitMs: setting.ms({
+      key: keyOf('witness.wait.ms'),
+      default: -1,
+      min: -1,
+      doc: 'How long a leader that has returned from a crash waits for a witness that is out of service. After that it goes on, and nothing is lost unless its disk has lost flushed writes. -1: no limit.',
+    }),
     retentionMs: setting.ms({
       key: keyOf('retention.ms'),
       default: 7 * DAY_MS,
@@ -254,6 +262,7 @@ const brokerKeys: ReadonlyMap<string, string> = new Map([
   ['max.message.bytes', 'message.max.bytes'],
   ['min.insync.replicas', 'min.insync.replicas'],
   ['unclean.leader.election.enable', 'unclean.leader.election.enable'],
+  ['witness.wait.ms', 'witness.wait.ms'],
   ['segment.ms', 'log.roll.ms'],
   ['segment.index.bytes', 'log.index.size.max.bytes'],
   ['min.cleanable.dirty.ratio', 'log.cleaner.min.cleanable.ratio'],

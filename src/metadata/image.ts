@@ -47,6 +47,7 @@ import type {
 } from './metadata-records.ts';
 import { QUEUE_STATE_TOPIC, type QueueImage } from './queues.ts';
 import { RemovedTopics } from './removed-topics.ts';
+import { type PartitionMarks, type RepairState, withCurrentMarks, withMarks } from './repair.ts';
 import { type SnapshotTableRecord, withSnapshotTable } from './snapshot-tables.ts';
 import type { Standby } from './standby.ts';
 import { afterPurge, noTiers, replayTier, type TierImage, tierRecords } from './tiers.ts';
@@ -82,6 +83,8 @@ export interface TopicImage {
    * so.
    */
   readonly nameAtUpgrade?: string;
+  /** By partition index. Missing if none has any. Read them with `marksOf`. */
+  readonly marks?: PersistentMap<number, PartitionMarks>;
 }
 
 export interface PartitionImage {
@@ -150,6 +153,8 @@ export interface MetadataImage {
   readonly standby?: Standby;
   /** See `RestoreEpochRecord`. Missing for 0. */
   readonly restoreEpoch?: number;
+  /** Missing until the first automatic repair. */
+  readonly repair?: RepairState;
   /** All producer ids below this one are given out. */
   readonly nextProducerId: ProducerId;
 }
@@ -399,6 +404,7 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
   if (image.backupMs !== undefined) yield { type: 'backup', timeMs: image.backupMs };
   if (image.standby !== undefined) yield { type: 'standby', ...image.standby };
   if (image.restoreEpoch !== undefined) yield { type: 'restore-epoch', epoch: image.restoreEpoch };
+  if (image.repair !== undefined) yield { type: 'repair-state', ...image.repair };
   yield* image.snapshotTables;
   for (const topicId of image.removedTopics) yield { type: 'remove-topic', topicId };
   for (const topic of image.topics.values()) {
@@ -412,6 +418,8 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
     for (const [index, partition] of partitions.entries()) {
       yield { type: 'partition', topicId, index, ...partition };
     }
+    for (const [index, marks] of topic.marks ?? [])
+      yield { type: 'partition-marks', topicId, index, ...marks };
     if (kind !== undefined) yield { type: 'topic-kind', topicId, kind };
     for (const [key, value] of ownConfigsOf(topic))
       yield { type: 'topic-config', topicId, key, value };
@@ -448,6 +456,16 @@ function changes(
       return withPartition(image, record, copies);
     case 'partition-change':
       return withPartitionChange(image, record, copies);
+    case 'partition-marks': {
+      const { type: _, topicId, index, ...marks } = record;
+      const topic = knownTopic(image, topicId);
+      assert(index < topic.partitions.length, 'marks are of a partition that exists');
+      return changedTopic(image, withMarks(topic, index, marks));
+    }
+    case 'repair-state': {
+      const { type: _, ...repair } = record;
+      return { repair };
+    }
     case 'topic-config':
       return withTopicConfig(image, record);
     case 'topic-default':
@@ -691,7 +709,9 @@ function withPartitionChange(
   const after = { replicas, isr, eligible, adding, removing, leader, leaderEpoch, partitionEpoch };
   const epochs = record.isUnclean ? { ...before, uncleanEpoch: leaderEpoch } : before;
   partitions[record.index] = checked(withEpochsOf(epochs, after));
-  return partitions === topic.partitions ? IN_PLACE : changedTopic(image, { ...topic, partitions });
+  const own = partitions === topic.partitions ? topic : { ...topic, partitions };
+  const changed = withCurrentMarks(own, record.index);
+  return changed === topic ? IN_PLACE : changedTopic(image, changed);
 }
 
 function withEpochsOf(

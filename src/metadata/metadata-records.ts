@@ -4,6 +4,7 @@ import type { QueueFilter } from '../model/queue-filter.ts';
 import type { TopicKind } from '../model/topic-kinds.ts';
 import type { AccessRecord } from './access.ts';
 import type { BackupRecord, RestoreEpochRecord, TopicRestoreRecord } from './backups.ts';
+import type { PartitionMarksRecord, RepairStateRecord } from './repair.ts';
 import type { SnapshotTableRecord } from './snapshot-tables.ts';
 import type { StandbyRecord } from './standby.ts';
 import type { TierRecord } from './tiers.ts';
@@ -57,6 +58,8 @@ export interface RegisterBrokerRecord {
   readonly port: number;
   /** Empty if the broker has none. */
   readonly rack: string;
+  /** Missing if the broker has named none, or has registered below metadata.version 8. */
+  readonly machine?: string | undefined;
   readonly listeners: readonly BrokerListener[];
   /** `HOST:PORT` for other nodes; empty if there is none. */
   readonly peerAddress: string;
@@ -386,6 +389,8 @@ export type MetadataRecord =
   | TopicRecord
   | PartitionRecord
   | PartitionChangeRecord
+  | PartitionMarksRecord
+  | RepairStateRecord
   | TopicConfigRecord
   | TopicDefaultRecord
   | BrokerConfigRecord

@@ -29,6 +29,9 @@ export function headlineOf({ kind, subject, count }: Told): string {
   }
   if (kind === 'leaders-moved') return `${counted(count, 'partition')} got a new leader`;
   if (kind === 'leaders-lost') return `${counted(count, 'partition')} lost the leader`;
+  if (kind === 'replicas-moving') return `${counted(count, 'partition')} began to move`;
+  if (kind === 'vote-passing') return `the vote of node ${subject} passes on`;
+  if (kind === 'vote-settled') return `the vote of node ${subject} is settled`;
   if (kind === 'broker-unfenced') return `broker ${subject} came into service`;
   if (kind === 'broker-recovered') return `broker ${subject} is no longer degraded`;
   // A newer broker may know more kinds.

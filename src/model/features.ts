@@ -25,7 +25,8 @@ export interface FeatureRange {
  * bucket.
  * 7. Replicas store the start of a leader epoch before it has records, and partitions remember
  * their last unclean election. Brokers can be marked as degraded. Topics have a kind.
- * 8. Snapshots keep a checksum of the log that they replace.
+ * 8. Snapshots keep a checksum of the log that they replace. Brokers name their machines, and the
+ * controller repairs the cluster by itself.
  */
 export const METADATA_VERSION = 'metadata.version';
 
@@ -131,6 +132,9 @@ export const COMPRESSION_LEVEL = 7;
 
 /** From this level on, the metadata log has a running checksum. */
 export const LOG_CHECKSUMS_LEVEL = 8;
+
+/** From this level on, the metadata have what automatic repair needs. */
+export const REPAIR_LEVEL = 8;
 
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;

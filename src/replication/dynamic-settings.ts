@@ -18,12 +18,15 @@ export const copyRateSetting: Setting<number> = setting.bytes({
   doc: 'Most bytes of old records that this broker sends in a second to all replicas that are out of sync. Set it above the write rate of their partitions, or they never catch up. It never limits in-sync replicas, nor a partition with fewer than min.insync.replicas in sync. With 0, each step of about half a megabyte waits until the replica has flushed the one before.',
 });
 
+/** The limit for the moves that the controller begins by itself, unless a setting has another. */
+export const AUTOMATIC_MOVE_RATE: number = 20 * 1024 ** 2;
+
 /** Set only in the metadata. It may stay set: a broker that comes back is not held up by it. */
 export const moveRateSetting: Setting<number> = setting.bytes({
   key: 'reassignment.throttled.rate',
   default: 0,
   min: 0,
-  doc: 'Most bytes of old records that a broker sends in a second to the new replicas of partitions that move. For those it takes the place of leader.replication.throttled.rate, unless it is 0.',
+  doc: 'Most bytes of old records that a broker sends in a second to the new replicas of partitions that move. For those it takes the place of leader.replication.throttled.rate, unless it is 0. While neither is set, automatic moves get 20 MiB.',
 });
 
 export interface TierRates {

@@ -17,6 +17,7 @@ import {
 } from '../metadata/image.ts';
 import { changedTopics } from '../metadata/image-delta.ts';
 import { lastUncleanEpoch } from '../metadata/recovery-gaps.ts';
+import { marksOf } from '../metadata/repair.ts';
 import { STANDBY_ADVICE } from '../metadata/standby.ts';
 import { pointerOf } from '../metadata/tiers.ts';
 import { minInSyncOf } from '../metadata/topic-safety.ts';
@@ -42,7 +43,13 @@ import { type ConfirmationDeps, Confirmations } from './confirmations.ts';
 import { CopyThrottle } from './copy-throttle.ts';
 import { DamagedReplicas } from './damaged-replicas.ts';
 import { diskUseOf } from './disk-use.ts';
-import { copyRateSetting, logConfigOf, moveRateSetting, rateOf } from './dynamic-settings.ts';
+import {
+  AUTOMATIC_MOVE_RATE,
+  copyRateSetting,
+  logConfigOf,
+  moveRateSetting,
+  rateOf,
+} from './dynamic-settings.ts';
 import { IsrChanges, type IsrController } from './isr-changes.ts';
 import { type LogEndRequest, NO_LOG, type ReplicaEnd } from './log-ends.ts';
 import { Partition } from './partition.ts';
@@ -126,6 +133,8 @@ export class ReplicaManager implements LookupState {
   readonly #isrChanges: IsrChanges;
   readonly #throttle: CopyThrottle;
   readonly #moveThrottle: CopyThrottle;
+  /** For automatic moves, while no setting limits them. */
+  readonly #automaticThrottle: CopyThrottle;
   /** Opens, renames and removes the replicas of topics. */
   readonly #backlog: Backlog;
   readonly #confirmations: Confirmations;
@@ -155,6 +164,7 @@ export class ReplicaManager implements LookupState {
     this.#backlog = new Backlog(deps.timers);
     this.#throttle = new CopyThrottle(settings.copyBytesPerSecond, deps.clock, deps.timers);
     this.#moveThrottle = new CopyThrottle(0, deps.clock, deps.timers);
+    this.#automaticThrottle = new CopyThrottle(AUTOMATIC_MOVE_RATE, deps.clock, deps.timers);
     this.#confirmations = new Confirmations({
       ...deps,
       echo: async (node, partition) => (await this.#network?.echo(node, partition)) === true,
@@ -255,7 +265,9 @@ export class ReplicaManager implements LookupState {
       this.#throttle.setRate(
         rateOf(copyRateSetting, image, this.nodeId) ?? this.#settings.copyBytesPerSecond,
       );
-      this.#moveThrottle.setRate(rateOf(moveRateSetting, image, this.nodeId) ?? 0);
+      const moveRate = rateOf(moveRateSetting, image, this.nodeId);
+      this.#moveThrottle.setRate(moveRate ?? 0);
+      this.#automaticThrottle.setRate(moveRate === undefined ? AUTOMATIC_MOVE_RATE : 0);
       for (const topic of image.topics.values()) this.#changeTopic(topic);
     }
     image.brokers.forEachChange(before.brokers, (nodeId, old, broker) => {
@@ -784,11 +796,15 @@ export class ReplicaManager implements LookupState {
   }
 
   #throttleOf({ topicId, topicPartition }: Partition, follower: NodeId): CopyThrottle {
-    if (!this.#moveThrottle.hasLimit) return this.#throttle;
-    const state = this.#image.topics.get(topicId)?.partitions[topicPartition.partition];
+    const topic = this.#image.topics.get(topicId);
+    const isAutomatic = topic !== undefined && marksOf(topic, topicPartition.partition).isAutomatic;
+    const isUnlimited = !this.#moveThrottle.hasLimit && !this.#throttle.hasLimit;
+    const ofMove = isAutomatic && isUnlimited ? this.#automaticThrottle : this.#moveThrottle;
+    if (!ofMove.hasLimit) return this.#throttle;
+    const state = topic?.partitions[topicPartition.partition];
     // A new replica may hear of its move before this broker does.
     const isOld = state?.replicas.includes(follower) && !state.adding.includes(follower);
-    return isOld ? this.#throttle : this.#moveThrottle;
+    return isOld ? this.#throttle : ofMove;
   }
 
   #findForFollower({

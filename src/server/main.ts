@@ -1,5 +1,6 @@
 import '../env/supported-node.ts';
 import { readFile } from 'node:fs/promises';
+import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { useNativeCrc32c } from '../codec/crc32c.ts';
 import { type GivenSettings, parseSettings } from '../config/parse-settings.ts';
@@ -79,7 +80,11 @@ export async function startServer(options: StartServerOptions): Promise<RunningS
     ? options.settings
     : new Map(Object.entries(options.settings ?? {}));
   const memory = await processMemory();
-  const fitted = fitState(fitMemory(given, memory.realBytes, logger), memory);
+  const named = new Map([
+    ['broker.machine', { text: hostname(), origin: 'the host name' }],
+    ...given,
+  ]);
+  const fitted = fitState(fitMemory(named, memory.realBytes, logger), memory);
   const server = await Server.start(
     {
       dataDir: resolve(options.dataDir),

@@ -6,6 +6,8 @@ import type { ControllerConfig } from '../controller/controller-config.ts';
 import { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import { QuorumAdmin, successors } from '../controller/quorum-admin.ts';
+import { Repairer } from '../controller/repair/repairer.ts';
+import type { Finding } from '../controller/repair/weaknesses.ts';
 import { withTimeout } from '../env/abortable.ts';
 import type { PauseStats } from '../env/pause-watch.ts';
 import type { Env } from '../env/ports.ts';
@@ -36,6 +38,8 @@ export class MetadataNode {
   readonly #logger: Logger;
   readonly #peers: PeerServer | undefined;
   readonly #local: ControllerNode;
+  readonly #config: ControllerConfig;
+  #repairer: Repairer | undefined;
   readonly #closing = new AbortController();
   #previousBrokerEpoch: BrokerEpoch = NO_BROKER_EPOCH;
 
@@ -52,6 +56,7 @@ export class MetadataNode {
     const { quorum, identity } = data;
     const { nodeId, directoryId } = identity;
     this.#data = data;
+    this.#config = config;
     this.#env = env;
     this.#logger = logger;
     this.events = new EventLog(env.clock, logger);
@@ -120,12 +125,32 @@ export class MetadataNode {
       clock: this.#env.clock,
       transferLeadership: (isSuitable) => this.handOver(isSuitable),
     });
-    this.#peers.takePart(this.#local.controller);
+    const peers = this.#peers;
+    const observer = this.#local.controller.observe(this.#env.clock);
+    this.#repairer = new Repairer(this.#config, {
+      ...this.#env,
+      ...this.#local,
+      background,
+      observer,
+      directoryAt: (address) => peers.directoryAt(address),
+      report: async (nodeId, position) => {
+        const reports = broker()?.services.reports;
+        if (reports === undefined)
+          throw new ApiError(Errors.NOT_COORDINATOR, 'the node is starting');
+        return await reports.at(nodeId).reportReplicas({ position });
+      },
+    });
+    peers.takePart(this.#local.controller, observer);
     await this.#caughtUp();
     await this.#data.refuseOlderCopy(
       this.replica.image.brokers.get(identity.nodeId),
       this.#previousBrokerEpoch,
     );
+  }
+
+  /** See `Repairer.findings`. */
+  async repairFindings(): Promise<readonly Finding[]> {
+    return (await this.#repairer?.findings()) ?? [];
   }
 
   /** The reasons why a healthy node cannot take part in its cluster. */

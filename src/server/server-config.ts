@@ -4,6 +4,7 @@ import { type SettingGroup, setting } from '../config/setting.ts';
 export interface ServerConfig {
   readonly nodeId: number;
   readonly rack: string;
+  readonly machine: string;
   readonly clusterId: string;
   readonly voters: string;
   readonly peerListener: string;
@@ -46,6 +47,11 @@ export const serverSettings: SettingGroup<ServerConfig> = {
     key: 'broker.rack',
     default: '',
     doc: 'Rack, zone or host of the node; replicas of a partition go to different ones where possible.',
+  }),
+  machine: setting.text({
+    key: 'broker.machine',
+    default: '',
+    doc: 'The machine that the node runs on; unless it is set, its host name. Replicas of a partition go to different ones where possible, and without a rack it counts as the rack.',
   }),
   clusterId: setting.text({
     key: 'cluster.id',

@@ -86,6 +86,8 @@ const SETTLE_MS = 30_000;
 const quickSettings = {
   'broker.heartbeat.interval.ms': '50',
   'broker.session.timeout.ms': '500',
+  // A test that stops a node does not expect its replicas to move.
+  'cluster.repair': 'off',
   'controller.quorum.heartbeat.interval.ms': '25',
   'controller.quorum.election.timeout.ms': '200',
   // How long a group waits for an isolated coordinator.

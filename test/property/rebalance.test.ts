@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { planMoves } from '../../src/client/admin/rebalance-plan.ts';
-import { placeReplicas } from '../../src/controller/topics/placement.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { effort } from '../support/effort.ts';
+import { layoutOf, placeTopic } from '../support/placed-topics.ts';
 import { firstSeed } from '../support/property-seed.ts';
 
 const MIB = 1024 ** 2;
@@ -34,10 +34,13 @@ function plan(brokers, partitions) {
   return { ...step.value, placed, loads, copies };
 }
 
-const topic = (name, brokers, partitionCount, replicationFactor, size = () => 0, start = 0) =>
-  placeReplicas({ brokers, partitionCount, replicationFactor, start }).map(
-    (replicaIds, partition) => ({ topic: name, partition, replicaIds, bytes: size() }),
-  );
+const topic = (name, brokers, partitionCount, replicationFactor, size = () => 0) =>
+  placeTopic(layoutOf(brokers), partitionCount, replicationFactor).map((replicaIds, partition) => ({
+    topic: name,
+    partition,
+    replicaIds,
+    bytes: size(),
+  }));
 
 function eachSeed(check: (random: SimulatedRandom) => void): void {
   for (let seed = firstSeed; seed < firstSeed + effort(500); seed++) {
@@ -58,7 +61,7 @@ test('no plan loses a replica or a rack, touches a drained broker, or leaves wor
       .map((b) => ({ ...b, rack: '' }));
     const size = () => random.pick([0, 1, 50, 900]) * random.below(MIB);
     const partitions = numbers(random.between(1, 6)).flatMap((name) =>
-      topic(`t${name}`, old, random.between(1, 30), random.between(1, 3), size, random.below(9)),
+      topic(`t${name}`, old, random.between(1, 30), random.between(1, 3), size),
     );
     const drained = random.chance(0.3) ? random.pick(brokers) : undefined;
     if (drained) drained.isCordoned = true;
@@ -76,24 +79,36 @@ test('no plan loses a replica or a rack, touches a drained broker, or leaves wor
     expect(plan(brokers, result.placed).moves).toEqual([]);
   }));
 
-test('new brokers get their share of replicas and leaders with the fewest copies', () =>
+test('new brokers get their share of replicas and leaders of each topic, with few copies', () =>
   eachSeed((random) => {
     const brokers = brokersOf(random.between(4, 12));
     const old = brokers.slice(0, random.between(3, brokers.length - 1));
     const partitions = numbers(random.between(1, 8)).flatMap((name) =>
-      topic(`t${name}`, old, random.between(1, 50), 3, () => 0, random.below(9)),
+      topic(`t${name}`, old, random.between(1, 50), 3, () => 0),
     );
-    const { loads, copies, brokers: told } = plan(brokers, partitions);
+    const { loads, copies, placed } = plan(brokers, partitions);
     expect(spread(loads().map(({ replicas }) => replicas))).toBeLessThanOrEqual(1);
     expect(spread(loads().map(({ leaders }) => leaders))).toBeLessThanOrEqual(2);
-    const [total, count] = [3 * partitions.length, brokers.length];
-    const held = told.map(({ before }) => before.replicas).sort((a, b) => b - a);
-    const fewest = held.reduce(
-      (sum, each, at) =>
-        sum + Math.max(0, each - Math.floor(total / count) - +(at < total % count)),
-      0,
+    const countsOf = (some) =>
+      brokers.map(
+        ({ nodeId }) => some.filter(({ replicaIds }) => replicaIds.includes(nodeId)).length,
+      );
+    const names = [...new Set(partitions.map(({ topic }) => topic))];
+    const ofTopic = (all, name) => countsOf(all.filter(({ topic }) => topic === name));
+    for (const name of names) expect(spread(ofTopic(placed, name))).toBeLessThanOrEqual(1);
+    // No placement with these counts takes fewer copies.
+    const gained = (before, after) => {
+      const [from, to] = [before, after].map((counts) => counts.toSorted((a, b) => a - b));
+      return to.reduce((sum, count, at) => sum + Math.max(0, count - from[at]), 0);
+    };
+    const fewest = Math.max(
+      gained(countsOf(partitions), countsOf(placed)),
+      names.reduce(
+        (sum, name) => sum + gained(ofTopic(partitions, name), ofTopic(placed, name)),
+        0,
+      ),
     );
-    expect(copies).toBe(fewest);
+    expect(copies).toBeLessThanOrEqual(1.35 * fewest + 1);
   }));
 
 test('bytes come within 10 % of the mean if no partition is too large for that', () =>

@@ -19,6 +19,7 @@ export const layers: ReadonlyMap<string, Module> = new Map([
   ['env', moduleIn(1)],
   ['config', moduleIn(1)],
   ['raft', pureModuleIn(1)],
+  ['placement', pureModuleIn(1)],
   ['records', pureModuleIn(2)],
   ['telemetry', moduleIn(2)],
   ['object-store', moduleIn(2)],

@@ -19,12 +19,17 @@ export function dumpMetadata(image: MetadataImage, maxLevel: number): Uint8Array
       Errors.POLICY_VIOLATION,
       'this cluster is a standby, which needs version 0.4 or later of the varve command',
     );
-  // No backup needs the flags of brokers or unclean epochs, and released commands cannot read them.
-  const records = [...imageRecords({ ...image, degradedBrokers: new Map() })].map((record) =>
-    record.type === 'partition' ? { ...record, uncleanEpoch: undefined } : record,
-  );
+  const records = [...imageRecords({ ...image, degradedBrokers: new Map() })].flatMap(forBackup);
   const level = Math.max(maxLevel, BACKUP_LEVEL);
   return records.flatMap((record) => atLevel(record, level)).map(encodeMetadataRecord);
+}
+
+/** No backup needs what concerns these very brokers, and released commands cannot read it. */
+function forBackup(record: MetadataRecord): MetadataRecord | [] {
+  if (record.type === 'partition') return { ...record, uncleanEpoch: undefined };
+  if (record.type === 'register-broker') return { ...record, machine: undefined };
+  if (record.type === 'broker-config' && record.key.startsWith('cluster.repair')) return [];
+  return record.type === 'partition-marks' || record.type === 'repair-state' ? [] : record;
 }
 
 function atLevel(record: MetadataRecord, level: number): MetadataRecord | MetadataRecord[] {

@@ -1,4 +1,6 @@
-import { topicState } from '../../metadata/image.ts';
+import { absentWitnesses } from '../../controller/partitions/give-up-witnesses.ts';
+import { isActive, topicState } from '../../metadata/image.ts';
+import { canRepair } from '../../metadata/repair.ts';
 import { partitionName } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
 import {
@@ -129,7 +131,7 @@ function examine(services: Services, replica: Partition): Finding | undefined {
     return {
       kind: 'replica-stopped',
       cause: `node ${nodeId} has acknowledged records that the leader lacks, and has stopped its replica to keep them`,
-      nextStep: `run "varve partition refill TOPIC PARTITION ${nodeId}", which sets those files aside and copies the leader's log`,
+      nextStep: `run "varve partition refill TOPIC PARTITION ${nodeId}" (or with only --node ${nodeId}, for all of that node), which sets those files aside and copies the leader's log`,
     };
   if (log.corruption !== null) {
     const cause = `node ${nodeId} has stopped its damaged replica`;
@@ -174,6 +176,22 @@ function examineDeleted({ nodeId, replicas }: Services, replica: Partition): Fin
   };
 }
 
+/** The flag of the election that ends a wait, and what it costs. */
+function wayOn(
+  { nodeId, replicas: { image } }: Services,
+  { topicId, topicPartition }: Partition,
+): string {
+  const state = image.topics.get(topicId)!.partitions[topicPartition.partition]!;
+  const forAll = '(or without topic and partition, for all that wait)';
+  // Without its witness it still needs half of the replicas.
+  const present = state.replicas.filter((node) => isActive(image.brokers.get(node)));
+  return canRepair(image) &&
+    absentWitnesses(image, state).length > 0 &&
+    2 * present.length >= state.replicas.length
+    ? `--without-witness" ${forAll}: nothing is lost unless the disk of node ${nodeId} has lost flushed writes`
+    : `--unclean" ${forAll}, which gives up the records that the new leader lacks`;
+}
+
 function examineLeader(services: Services, replica: Partition): Finding | undefined {
   const { nodeId, replicas } = services;
   const { isLed, topicId, topicPartition } = replica;
@@ -196,7 +214,7 @@ function examineLeader(services: Services, replica: Partition): Finding | undefi
     return {
       kind: 'partition-waiting',
       cause: `node ${nodeId} has returned from a crash, and waits to compare its log with ${nodesText(nodeIds)}`,
-      nextStep: `start or reconnect ${nodesText(nodeIds)}; if that is impossible, run "varve partition elect TOPIC PARTITION --unclean" (or without topic and partition, for all that wait), which gives up the records that the new leader lacks`,
+      nextStep: `start or reconnect ${nodesText(nodeIds)}; if that is impossible, run "varve partition elect TOPIC PARTITION ${wayOn(services, replica)}`,
       nodeIds,
     };
   return {

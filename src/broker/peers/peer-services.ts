@@ -5,6 +5,7 @@ import type { CutService } from '../../rpc/generated/varve/internal/v1/cut.ts';
 import type { DeadLetterService } from '../../rpc/generated/varve/internal/v1/dead_letters.ts';
 import type { ErasureService } from '../../rpc/generated/varve/internal/v1/erasure.ts';
 import type { QueueStateService } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
+import type { RepairService } from '../../rpc/generated/varve/internal/v1/repair.ts';
 import type { SchedulerService } from '../../rpc/generated/varve/internal/v1/scheduler.ts';
 import type { SeedService } from '../../rpc/generated/varve/internal/v1/tier.ts';
 import type { TransactionPeerService } from '../../rpc/generated/varve/internal/v1/transaction_peer.ts';
@@ -60,6 +61,10 @@ export const erasurePeerMethods: MethodsOf<ErasureService> = reflectedMethods(
 
 export const cutPeerMethods: MethodsOf<CutService> = reflectedMethods(
   'varve/internal/v1/cut.proto',
+);
+
+export const repairPeerMethods: MethodsOf<RepairService> = reflectedMethods(
+  'varve/internal/v1/repair.proto',
 );
 
 export const replicaSnapshotPeerMethods: MethodsOf<SeedService> = reflectedMethods(

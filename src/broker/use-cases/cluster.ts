@@ -126,10 +126,12 @@ export const clusterUseCases: UseCaseTable<ClusterUseCases> = {
   electLeaders: {
     needs: alter,
     changes: (request) => [{ ...request }],
-    run: ({ uncleanElections, controller, caller }, request) =>
-      request.isUnclean
+    run: ({ uncleanElections, witnessWaits, controller, caller }, request) => {
+      if (request.withoutWitness) return witnessWaits.end(request.partitions, caller);
+      return request.isUnclean
         ? uncleanElections.elect(request, caller)
-        : controller.electLeaders(request, caller),
+        : controller.electLeaders(request, caller);
+    },
   },
   reassignPartitions: {
     needs: alter,

@@ -1,6 +1,11 @@
 import { isCordoned } from '../../controller/brokers/cordon.ts';
+import type { Finding } from '../../controller/repair/weaknesses.ts';
 import { withTimeout } from '../../env/abortable.ts';
+import { usersFirst } from '../../metadata/image.ts';
 import { ApiError } from '../../model/errors.ts';
+import { partitionName } from '../../model/ids.ts';
+import { nameList } from '../../model/name-list.ts';
+import { type Problem, problem } from '../../model/problems.ts';
 import type {
   ClusterConfirmation,
   ClusterEvent,
@@ -36,11 +41,15 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
     async run(context) {
       const current = await catchesUp(context);
       const { nodeId, metadata, access, caller } = context;
-      const ids = access.shows(caller, onCluster('Describe')) ? metadata.image.brokers.keys() : [];
+      const { image } = metadata;
+      const shown = access.shows(caller, onCluster('Describe')) ? [...image.brokers.values()] : [];
       return {
         nodeId,
         current,
-        cordonedIds: [...ids].filter((id) => isCordoned(metadata.image, id)),
+        cordonedIds: shown.map(({ nodeId: id }) => id).filter((id) => isCordoned(image, id)),
+        machines: shown.flatMap(({ nodeId: id, machine }) =>
+          machine ? { nodeId: id, machine } : [],
+        ),
       };
     },
   },
@@ -79,7 +88,12 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
       );
       const mayName = (name: string) =>
         isVisible(name) && access.shows(caller, onGroup('Describe', name));
-      const problems = [...ownProblems(context, isVisible), ...memoryProblems(context, mayName)];
+      const found = await context.repairFindings();
+      const problems = [
+        ...ownProblems(context, isVisible),
+        ...memoryProblems(context, mayName),
+        ...found.flatMap((finding) => shownFinding(finding, isVisible)),
+      ];
       return { problems, waiting };
     },
   },
@@ -93,6 +107,22 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
     }),
   },
 };
+
+/** A finding about partitions is shown to those who may see one. */
+function shownFinding(
+  { kind, cause, nextStep, nodeIds = [], partitions: all }: Finding,
+  isVisible: (topic: string) => boolean,
+): Problem[] {
+  if (all === undefined) return [problem(kind, { cause, nextStep, nodeIds })];
+  const partitions = [...Map.groupBy(all, ({ topic }) => topic)]
+    .filter(([topic]) => isVisible(topic))
+    .sort(([a], [b]) => usersFirst(a, b))
+    .flatMap(([, ofTopic]) => ofTopic.map(partitionName));
+  if (partitions.length === 0) return [];
+  return [
+    problem(kind, { cause: `${nameList(partitions)}: ${cause}`, nextStep, nodeIds, partitions }),
+  ];
+}
 
 async function catchesUp({ metadata, controller, timers }: Context): Promise<boolean> {
   if (metadata.leaderId === null) return false;
@@ -109,7 +139,7 @@ async function catchesUp({ metadata, controller, timers }: Context): Promise<boo
 /** The part of an event that a caller may see. */
 function visible(event: ClusterEvent, has: (need: Need) => boolean): ClusterEvent[] {
   const { kind, subject } = event;
-  if (kind.startsWith('leaders')) {
+  if (kind.startsWith('leaders') || kind === 'replicas-moving') {
     const topicOf = (name: string): string => name.slice(0, name.lastIndexOf('-'));
     const changes = event.changes.filter(({ name }) => has(onTopic('Describe', topicOf(name))));
     return [{ ...event, changes }];
@@ -119,7 +149,9 @@ function visible(event: ClusterEvent, has: (need: Need) => boolean): ClusterEven
   if (kind === 'group-settings')
     return has(onGroup('DescribeConfigs', subject || '*')) ? [event] : [];
   // A newer controller may know kinds whose rights this broker does not.
-  return /^broker-(fenced|unfenced|removed|degraded|recovered)$/.test(kind) ||
+  return /^(broker-(fenced|unfenced|removed|degraded|recovered|replaced)|vote-(passing|settled))$/.test(
+    kind,
+  ) ||
     (kind === 'broker-settings' && has(onCluster('DescribeConfigs')))
     ? [event]
     : [];

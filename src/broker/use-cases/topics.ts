@@ -45,6 +45,7 @@ export interface TopicView {
   readonly compressionType: string | undefined;
   readonly restore: TopicImage['restore'];
   readonly deletion: TopicImage['deletion'];
+  readonly marks: TopicImage['marks'];
   /** By partition index. */
   readonly partitions: readonly PartitionView[];
   /**
@@ -279,6 +280,7 @@ const viewOf = (image: MetadataImage, topic: TopicImage): TopicView => ({
   compressionType: activeCompression(topic.configs),
   restore: topic.restore,
   deletion: topic.deletion,
+  marks: topic.marks,
   partitions: topic.partitions,
   healthOf: (partition) => ({
     ...replicaStates(image, partition),

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { type ListedPartition, listPartitions } from '../../client/admin/partitions.ts';
 import { observer, STALE, stateOf } from '../../client/health/observed.ts';
 import { unfinishedUpgrade } from '../../model/features.ts';
+import { partitionName } from '../../model/ids.ts';
 import { moveImpacts, replacementImpacts } from '../../operations/assess-impact.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
@@ -14,13 +15,22 @@ import { successes, throwIfAnyFailed } from '../output/outcomes.ts';
 import { askingOf, warnOfImpact } from '../warnings/warn-of-impact.ts';
 
 const BROKER_HELP = `
-To take a broker out for good: drain it, stop its node, take the node out of the quorum (varve quorum
-remove-voter), and remove the broker. A drained broker gets no new replicas until
+To take brokers out for good: drain them, stop their nodes, and remove them. That also takes them out of
+the quorum. A drained broker gets no new replicas until
 "varve config unset cordoned.log.dirs --node NODE-ID".`;
 
 const REPLACE_HELP = `
+Unless cluster.repair is off, a node with an empty folder is usually let in without this command.
 For a node that is stopped and whose data directory is gone for good. Start it afterwards as before, with
 an empty one: it gets its place in the quorum back, and its partitions from the other brokers.`;
+
+const nodeIds = (text: string, before: readonly number[] | undefined): number[] => [
+  ...new Set([...(before ?? []), wholeNumber(0)(text)]),
+];
+
+/** Scripts read `nodeId` if they have named one. */
+const idsOf = (ids: readonly number[]) =>
+  ids.length === 1 ? { nodeId: ids[0] } : { nodeIds: ids };
 
 export function addBroker(program: Command, context: CommandContext): void {
   const noun = addNoun(program, 'broker', 'show, empty and remove brokers');
@@ -76,16 +86,17 @@ export function addBroker(program: Command, context: CommandContext): void {
 
   const drain = noun
     .command('drain')
-    .description('move all partitions of a broker to others, and wait for that')
-    .argument('<NODE-ID>', 'number of the node', wholeNumber(0))
+    .description('move all partitions of brokers to others, and wait for that')
+    .argument('<NODE-ID...>', 'numbers of the nodes', nodeIds)
     .option('--no-wait', 'end when the moves have begun')
     .option('--dry-run', 'only show what would move')
     .option('--yes', 'do not wait after a warning');
-  addAdminOptions(drain).action((nodeId, options) =>
+  addAdminOptions(drain).action((drainedIds, options) =>
     withAdmin(context, options, async (admin, { signal }) => {
       const { wait, dryRun = false } = options;
       const { errors } = context;
-      const drained = { drainedIds: [nodeId] };
+      const drained = { drainedIds };
+      const brokers = `broker ${drainedIds.join(', ')}`;
       // Validated first: if one partition has nowhere to go, none is moved.
       const planned = await admin.reassignPartitions(drained, { signal, validateOnly: true });
       throwIfAnyFailed(planned, errors);
@@ -93,36 +104,42 @@ export function addBroker(program: Command, context: CommandContext): void {
       const warned = await warnOfImpact(impacts, options, context);
       if (!dryRun) throwIfAnyFailed(await admin.reassignPartitions(drained, { signal }), errors);
       const isWaited = wait && !dryRun;
-      const isHeld = ({ replicaIds }: ListedPartition): boolean => replicaIds.includes(nodeId);
+      const isHeld = ({ replicaIds }: ListedPartition): boolean =>
+        replicaIds.some((id) => drainedIds.includes(id));
       if (isWaited) {
         await untilMoved(
           admin,
           isHeld,
-          (left, progress) => `broker ${nodeId} still holds ${left} partitions${progress}`,
+          (left, progress) => `${brokers} still holds ${left} partitions${progress}`,
           context,
         );
       }
       // The plan lacks the partitions that an earlier drain has begun to move.
       const stored = isWaited ? [] : await listPartitions(admin, { signal, withHidden: true });
       const left = stored.filter(isHeld).length;
-      const moves = successes(planned);
+      // A partition that leaves several of them is there once for each, and the last one counts.
+      const moves = [
+        ...new Map(successes(planned).map((each) => [partitionName(each), each])).values(),
+      ];
       const lines = moves.map((move) => `${move.topic}-${move.partition} to ${move.replicaIds}\n`);
       const end = left > 0 ? `has ${left} partitions to move` : 'holds no partition';
       return {
-        json: { nodeId, left, moves, ...warned },
-        text: `${lines.join('')}broker ${nodeId} ${end}\n`,
+        json: { ...idsOf(drainedIds), left, moves, ...warned },
+        text: `${lines.join('')}${brokers} ${end}\n`,
       };
     }),
   );
 
   const remove = noun
     .command('remove')
-    .description('forget a broker that is stopped and holds nothing')
-    .argument('<NODE-ID>', 'number of the node', wholeNumber(0));
-  addAdminOptions(remove).action((nodeId, options) =>
+    .description(
+      'forget brokers that are stopped and hold nothing, and take them out of the quorum',
+    )
+    .argument('<NODE-ID...>', 'numbers of the nodes', nodeIds);
+  addAdminOptions(remove).action((ids, options) =>
     withAdmin(context, options, async (admin, call) => {
-      await admin.unregisterBroker(nodeId, call);
-      return { json: { nodeId }, text: `broker ${nodeId} is removed\n` };
+      for (const nodeId of ids) await admin.unregisterBroker(nodeId, call);
+      return { json: idsOf(ids), text: ids.map((id) => `broker ${id} is removed\n`).join('') };
     }),
   );
 

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { listPartitions } from '../../client/admin/partitions.ts';
 import { stateOf } from '../../client/health/observed.ts';
 import { changesText, headlineOf } from '../../model/event-text.ts';
+import { REPAIR_LEVEL } from '../../model/features.ts';
 import { printable } from '../../model/printable.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
@@ -16,6 +17,10 @@ import { addRebalance } from './cluster/rebalance.ts';
 const UPGRADE_HELP = `
 To upgrade, stop, update and start one node after the other, then run this once. After that no older
 version can join. Topics keep the replicas that they have.`;
+
+const REPAIR_NEWS = `From this version on the controller refills a node that returns with an empty disk, and rebuilds the replicas and the
+vote of a node that is away for 15 minutes (cluster.repair.delay.ms). "varve config set cluster.repair=off" stops that.
+`;
 
 export function addCluster(program: Command, context: CommandContext): void {
   const noun = addNoun(program, 'cluster', 'about the cluster');
@@ -35,7 +40,7 @@ export function addCluster(program: Command, context: CommandContext): void {
         text:
           from === to
             ? `the cluster is up to date: metadata version ${to}\n`
-            : `the cluster ${done} from metadata version ${from} to ${to}\n`,
+            : `the cluster ${done} from metadata version ${from} to ${to}\n${from < REPAIR_LEVEL && to >= REPAIR_LEVEL ? REPAIR_NEWS : ''}`,
       };
     });
   });

@@ -1,6 +1,8 @@
 import type { Command } from 'commander';
-import { isMoving } from '../../client/admin/partitions.ts';
+import { isMoving, listPartitions } from '../../client/admin/partitions.ts';
+import { VarveError } from '../../client/errors.ts';
 import { findWaits, leaderText } from '../../client/health/waits.ts';
+import type { Admin } from '../../client/main.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { moveImpacts } from '../../operations/assess-impact.ts';
 import { type CopyingReplica, measureCopies } from '../../operations/copy-progress.ts';
@@ -118,10 +120,14 @@ export function addPartition(program: Command, context: CommandContext): void {
       '--unclean',
       'give a leader to those that have none or wait: records that only others have are lost',
     )
+    .option(
+      '--without-witness',
+      'let leaders go on that wait for a node that is away: nothing is lost unless their disks have lost flushed writes',
+    )
     .option('--yes', 'do not wait after a warning');
   addAdminOptions(elect).action((topic, partition, options) =>
     withAdmin(context, options, async (admin, { signal }) => {
-      const { unclean = false } = options;
+      const { unclean = false, withoutWitness } = options;
       const ofTopic = async (name: string) =>
         (await admin.describeTopic(name, { signal })).partitions.map((each) => ({
           topic: name,
@@ -130,17 +136,24 @@ export function addPartition(program: Command, context: CommandContext): void {
       const named = topic === undefined ? [] : [{ topic, partition: partition ?? 0 }];
       const asked = topic !== undefined && partition === undefined ? await ofTopic(topic) : named;
       const warned = await warnOfImpact(unclean ? [UNCLEAN_ELECTION] : [], options, context);
-      const outcomes = await admin.electLeaders(asked, { signal, unclean });
+      const outcomes = await admin.electLeaders(asked, {
+        signal,
+        unclean,
+        ...(withoutWitness && { withoutWitness }),
+      });
       // Partitions that have the right leader already are not a failure.
       const elected = outcomes.filter(({ error }) => error?.code !== 'ELECTION_NOT_NEEDED');
       const leaders = successes(elected);
       const lines = leaders.map(
-        (each) => `${each.topic}-${each.partition} is led by ${each.leaderId}\n`,
+        (each) =>
+          `${each.topic}-${each.partition} is led by ${each.leaderId}${withoutWitness ? riskText(each.leaderId) : ''}\n`,
       );
       const isWell = elected.length === 0;
       return {
         json: leaders.map((leader) => ({ ...leader, ...warned })),
-        text: isWell ? 'all have the leader that they should have\n' : lines.join(''),
+        text: isWell
+          ? `${withoutWitness ? 'none waits for a witness' : 'all have the leader that they should have'}\n`
+          : lines.join(''),
         outcomes: elected,
       };
     }),
@@ -152,26 +165,58 @@ export function addPartition(program: Command, context: CommandContext): void {
   addRecreate(noun.command('begin-anew', { hidden: true }), context);
 }
 
+const riskText = (leaderId: number): string =>
+  `; nothing is lost unless the disk of node ${leaderId} has lost flushed writes`;
+
 function addRefill(noun: Command, context: CommandContext): void {
   const refill = noun
     .command('refill')
     .description('set aside a replica that conflicts with its leader, and copy it again')
-    .argument('<TOPIC>')
-    .argument('<PARTITION>', 'its number', wholeNumber(0))
-    .argument('<NODE-ID>', 'the node with that replica', wholeNumber(0))
+    .argument('[TOPIC]')
+    .argument('[PARTITION]', 'its number', wholeNumber(0))
+    .argument('[NODE-ID]', 'the node with that replica', wholeNumber(0))
+    .option(
+      '--node <NODE-ID>',
+      'in place of the arguments: all such replicas of a node',
+      wholeNumber(0),
+    )
     .option('--dry-run', 'only say which records the leader lacks');
-  addAdminOptions(refill).action((topic, partition, nodeId, options) =>
-    withAdmin(context, options, async (admin, { signal }) => {
-      const { dryRun: validateOnly = false } = options;
-      const replica = { topic, partition, nodeId };
-      const lacking = await admin.refillReplica(replica, { signal, validateOnly });
-      const name = partitionName(replica);
-      return {
-        json: { ...replica, ...lacking },
-        text: `node ${nodeId} ${validateOnly ? 'would copy' : 'copies'} ${name} again; its old records, of which the leader lacks those from offset ${lacking.fromOffset} on, stay in the folder ${name}.*-stray until you remove it\n`,
+  addAdminOptions(refill).action(async (topic, partition, nodeId, options) => {
+    const { dryRun: validateOnly = false, node } = options;
+    const isNamed = topic !== undefined && partition !== undefined && nodeId !== undefined;
+    if (node === undefined ? !isNamed : topic !== undefined)
+      throw new CommandError(
+        ExitCode.usage,
+        'give either TOPIC PARTITION NODE-ID, or --node NODE-ID',
+      );
+    await withAdmin(context, options, async (admin, { signal }) => {
+      const refillOne = async (replica: Parameters<Admin['refillReplica']>[0]) => {
+        const lacking = await admin.refillReplica(replica, { signal, validateOnly });
+        const name = partitionName(replica);
+        return {
+          json: { ...replica, ...lacking },
+          text: `node ${replica.nodeId} ${validateOnly ? 'would copy' : 'copies'} ${name} again; its old records, of which the leader lacks those from offset ${lacking.fromOffset} on, stay in the folder ${name}.*-stray until you remove it\n`,
+        };
       };
-    }),
-  );
+      if (isNamed) return await refillOne({ topic, partition, nodeId });
+      const done = [];
+      // A replica in conflict is out of sync, and only its node knows whether it is one.
+      for (const each of await listPartitions(admin, { signal })) {
+        if (!each.replicaIds.includes(node!) || each.isrIds.includes(node!)) continue;
+        const replica = { topic: each.topic, partition: each.partition, nodeId: node! };
+        done.push(...(await refillOne(replica).then((one) => [one], unlessNoConflict)));
+      }
+      const text =
+        done.map((each) => each.text).join('') ||
+        `node ${node} has no replica that conflicts with its leader\n`;
+      return { json: done.map(({ json }) => json), text };
+    });
+  });
+}
+
+function unlessNoConflict(error: unknown): [] {
+  if (VarveError.is(error) && error.code === 'INVALID_REQUEST') return [];
+  throw error;
 }
 
 function addRecreate(command: Command, context: CommandContext): void {

@@ -49,6 +49,7 @@ export async function surveyCluster(
     isInService,
     isSilent: isInService && silent.has(broker.nodeId),
     isCordoned: confirmation?.cordonedIds.includes(broker.nodeId) ?? false,
+    ...confirmation?.machines.find(({ nodeId }) => nodeId === broker.nodeId),
     version: versions.get(broker.nodeId),
     maxLevel: levels?.brokers.find(({ nodeId }) => nodeId === broker.nodeId)?.maxLevel,
   });

@@ -18,3 +18,11 @@ export async function listPartitions(
 
 export const isMoving = ({ addingIds, removingIds }: PartitionDescription): boolean =>
   addingIds.length + removingIds.length > 0;
+
+/** A command waits for such a move, whereas it takes over an automatic one. */
+export const isMovingOnRequest = (partition: PartitionDescription): boolean =>
+  isMoving(partition) && !partition.isMovingAutomatically;
+
+/** The replicas once an unfinished move has ended. */
+export const targetIdsOf = ({ replicaIds, removingIds }: PartitionDescription): number[] =>
+  replicaIds.filter((id) => !removingIds.includes(id));

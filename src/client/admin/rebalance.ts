@@ -1,4 +1,4 @@
-import { nextTurn } from '../../env/abortable.ts';
+import { inSlices } from '../../env/in-slices.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { ClusterSurvey } from '../api/admin-cluster.ts';
@@ -8,10 +8,14 @@ import type { ClientEnv } from '../client-env.ts';
 import { partsOf } from '../cluster/leader-calls.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import type { TopicQueries } from './admin-calls.ts';
-import { isMoving, type ListedPartition, listPartitions } from './partitions.ts';
+import {
+  isMoving,
+  isMovingOnRequest,
+  type ListedPartition,
+  listPartitions,
+  targetIdsOf,
+} from './partitions.ts';
 import { planMoves } from './rebalance-plan.ts';
-
-const SLICE_MS = 10;
 
 type Move = TopicPartition & { readonly replicaIds: readonly number[] };
 
@@ -23,13 +27,13 @@ interface Admin extends Pick<TopicQueries, 'describeTopics'> {
     options: CallOptions,
   ): Promise<Outcome<{ readonly sizeBytes: number }>[]>;
   reassignPartitions(
-    moves: { readonly partitions: readonly Move[] },
+    moves: { readonly partitions: readonly Move[]; readonly isPlanned: boolean },
     options: CallOptions,
   ): Promise<Outcome<TopicPartition>[]>;
 }
 
 function refuseMoving(partitions: readonly ListedPartition[]): void {
-  const moving = partitions.filter(isMoving).map(partitionName);
+  const moving = partitions.filter(isMovingOnRequest).map(partitionName);
   if (moving.length === 0) return;
   const text = `partitions are still moving: ${nameList(moving)}; wait for them, or cancel their moves`;
   throw new VarveError('REASSIGNMENT_IN_PROGRESS', text);
@@ -37,7 +41,7 @@ function refuseMoving(partitions: readonly ListedPartition[]): void {
 
 export async function planRebalance(
   admin: Admin,
-  { clock, timers }: ClientEnv,
+  env: ClientEnv,
   options: CallOptions,
 ): Promise<RebalancePlan> {
   const { isStale, brokers } = await admin.surveyCluster(options);
@@ -49,31 +53,27 @@ export async function planRebalance(
   refuseMoving(partitions);
   const up = brokers.filter(({ isInService, isSilent }) => isInService && !isSilent);
   const upIds = new Set(up.map(({ nodeId }) => nodeId));
-  const downId = partitions.flatMap(({ replicaIds }) => replicaIds).find((id) => !upIds.has(id));
+  const downId = partitions.flatMap(targetIdsOf).find((id) => !upIds.has(id));
   if (downId !== undefined) {
     const text = `broker ${downId} holds replicas and is not in service; start it, or run "varve broker drain ${downId}"`;
     throw new VarveError('BROKER_NOT_AVAILABLE', text);
   }
   const sizes = await admin.describeReplicas(partitions, options);
-  const placed = partitions.flatMap(({ topic, partition, replicaIds }, at) => {
+  const placed = partitions.flatMap((each, at) => {
+    const { topic, partition } = each;
     const { error, sizeBytes: bytes } = sizes[at]!;
-    if (error === undefined) return { topic, partition, replicaIds, bytes };
+    if (error === undefined) return { topic, partition, replicaIds: targetIdsOf(each), bytes };
     if (isDeleted(error)) return [];
     throw error;
   });
-  const steps = planMoves(
-    up.map(({ nodeId, rack, isCordoned }) => ({ nodeId, rack, isCordoned })),
-    placed,
-  );
+  const sites = up.map(({ nodeId, rack, machine, isCordoned }) => ({
+    nodeId,
+    rack,
+    machine,
+    isCordoned,
+  }));
   // The console plans within a broker.
-  for (let beganMs = clock.monotonicMs(); ; ) {
-    const step = steps.next();
-    if (step.done) return step.value;
-    if (clock.monotonicMs() - beganMs < SLICE_MS) continue;
-    await nextTurn(timers);
-    options.signal?.throwIfAborted();
-    beganMs = clock.monotonicMs();
-  }
+  return await inSlices(planMoves(sites, placed), env, options.signal);
 }
 
 const isDeleted = ({ code }: VarveError): boolean => code === 'UNKNOWN_TOPIC_OR_PARTITION';
@@ -87,7 +87,7 @@ export async function beginRebalance(
     throw argumentError('`rebalance` takes the result of `planRebalance`');
   const partitions = await listPartitions(admin, options);
   refuseMoving(partitions);
-  const now = new Map(partitions.map((each) => [partitionName(each), `${each.replicaIds}`]));
+  const now = new Map(partitions.map((each) => [partitionName(each), `${targetIdsOf(each)}`]));
   const moves = plan.moves.filter((move) => now.has(partitionName(move)));
   // An old plan would undo a change of the replication factor.
   const changed = moves.filter((move) => now.get(partitionName(move)) !== `${move.fromIds}`);
@@ -124,7 +124,7 @@ async function reassign(
       partition,
       replicaIds,
     }));
-    outcomes.push(...(await admin.reassignPartitions({ partitions }, options)));
+    outcomes.push(...(await admin.reassignPartitions({ partitions, isPlanned: true }, options)));
   }
   return outcomes.filter(({ error }) => error === undefined || !isDeleted(error));
 }

@@ -84,6 +84,8 @@ export interface SurveyedBroker extends Broker {
    * cluster.
    */
   readonly isCordoned: boolean;
+  /** Its `broker.machine`. Missing if it is not known, and without Describe on the cluster. */
+  readonly machine?: string;
   /** The broker's version of Varve. Undefined if it does not respond. */
   readonly version: string | undefined;
   /** The highest metadata.version that it knows. Undefined if only older brokers answer. */
@@ -157,7 +159,7 @@ export interface ClusterEvent {
   readonly timeMs: number;
   /**
    * `broker-fenced`, `broker-unfenced`, `broker-removed`, `broker-degraded`, `broker-recovered`,
-   * `leaders-moved`, `leaders-lost`,
+   * `broker-replaced`, `vote-passing`, `vote-settled`, `replicas-moving`, `leaders-moved`, `leaders-lost`,
    * `topic-settings`, `group-settings` or `broker-settings`. More kinds may be added.
    */
   readonly kind: string;

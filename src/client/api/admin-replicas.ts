@@ -25,7 +25,7 @@ export interface PlannedMove extends TopicPartition {
 export interface RebalanceBroker {
   /** The `node.id` of the node. */
   readonly nodeId: number;
-  /** Empty if the broker has none. It then counts as a rack of its own. */
+  /** Empty if the broker has none. Its machine then counts as its rack. */
   readonly rack: string;
   /** A plan leaves such a broker as it is. */
   readonly isCordoned: boolean;
@@ -53,6 +53,8 @@ export interface ReassignmentRequest {
    * `cordoned.log.dirs` is set.
    */
   readonly drainedIds?: readonly number[];
+  /** True leaves `partitions` to automatic balancing afterwards. By default they are pinned. */
+  readonly isPlanned?: boolean;
 }
 
 /** How far a replica is. */
@@ -109,17 +111,18 @@ export interface ReplicaMethods {
    *
    * @param partitions if empty, all partitions that need an election
    * @param options `unclean` elects a leader for partitions that have none, or whose leader waits
-   *   for another node. Records that only other replicas have are lost
+   *   for another node. Records that only other replicas have are lost. `withoutWitness` only ends
+   *   such a wait, and loses nothing unless the leader's disk has lost flushed writes
    */
   electLeaders(
     partitions?: readonly TopicPartition[],
-    options?: CallOptions & { readonly unclean?: boolean },
+    options?: CallOptions & { readonly unclean?: boolean; readonly withoutWitness?: boolean },
   ): Promise<Outcome<TopicPartition & { readonly leaderId: number }>[]>;
 
   /**
    * Plans moves that keep racks apart, and even out the replicas, bytes and preferred leaders of
-   * the brokers. Changes nothing. Refused while partitions move, or a broker with replicas is out
-   * of service.
+   * the brokers. Changes nothing. Refused while partitions move on request, or a broker with
+   * replicas is out of service. It plans from where automatic moves lead.
    */
   planRebalance(options?: CallOptions): Promise<RebalancePlan>;
 

@@ -67,6 +67,10 @@ export interface PartitionDescription {
   readonly offlineIds: readonly number[];
   /** How many copies must be in sync for records to be taken with acks=all. */
   readonly minInSync: number;
+  /** Present if an explicit assignment keeps automatic balancing from moving it. */
+  readonly isPinned?: boolean | undefined;
+  /** Present if the controller has begun its unfinished move by itself. */
+  readonly isMovingAutomatically?: boolean | undefined;
 }
 
 /** A topic with its partitions. */

@@ -58,9 +58,14 @@ function* ofBrokers({ survey, reported }: HealthFacts): Iterable<Problem> {
   if (upgrade !== undefined) yield problem('upgrade-unfinished', upgrade);
 }
 
+/** The nodes that these name catch up as usual. */
+const NOT_SICKNESS = ['not-checked', 'voters-together', 'broker-empty', 'repair-running'];
+
 /** Each partition counts once, under its worst ailment. */
 function* ofPartitions({ ailing, reported }: HealthFacts): Iterable<Problem> {
-  const sickIds = reported.flatMap(({ kind, nodeIds }) => (kind === 'not-checked' ? [] : nodeIds));
+  const sickIds = reported.flatMap(({ kind, nodeIds }) =>
+    NOT_SICKNESS.includes(kind) ? [] : nodeIds,
+  );
   for (const [ailment, alike] of Map.groupBy(ailing, ({ problems }) => problems[0]!))
     yield ofAilment(ailment, alike, sickIds);
 }

@@ -23,9 +23,8 @@ import { alterQuotas } from '../access/quotas.ts';
 import { alterUsers } from '../access/users.ts';
 import { allocateProducerIds } from '../brokers/allocate-producer-ids.ts';
 import type { BrokerHeartbeat, HeartbeatResponse } from '../brokers/heartbeat.ts';
-import { giveUpNode, registerNode } from '../brokers/node-replacement.ts';
+import { changeVoters, giveUpNode, registerNode, removeNode } from '../brokers/node-replacement.ts';
 import type { BrokerRegistration } from '../brokers/register-broker.ts';
-import { unregisterBroker } from '../brokers/unregister-broker.ts';
 import type { Controller } from '../controller.ts';
 import { changeIsr, type IsrRequest } from '../partitions/change-isr.ts';
 import {
@@ -154,7 +153,7 @@ export interface ControllerApi extends QuorumApi {
     caller: Caller,
   ): Promise<readonly ReassignedPartition[]>;
   electLeaders(request: ElectionRequest, caller: Caller): Promise<readonly ElectedLeader[]>;
-  /** Removes a broker that is stopped and has no replicas. */
+  /** Removes a broker that is stopped and has no replicas, with its place in the quorum. */
   unregisterBroker(nodeId: NodeId, caller: Caller): Promise<void>;
   /**
    * Raises the metadata version, by default to the newest that this program knows. Rejects with
@@ -237,6 +236,11 @@ export type ResultOf<Name extends OperationName> = Awaited<ReturnType<Controller
 
 const askedBy = ({ principal, host }: Caller, what = 'it'): string =>
   `${principal === nodeCaller.principal ? 'a node' : principal}${host && ` at ${host}`} asked for ${what}`;
+
+function electionText({ isUnclean, withoutWitness }: ElectionRequest): string {
+  if (withoutWitness) return 'going on without a witness';
+  return isUnclean ? 'an unclean election' : 'the preferred leaders';
+}
 
 const always = (): boolean => true;
 const never = (): boolean => false;
@@ -363,20 +367,20 @@ export const operations: {
       ),
   },
   electLeaders: {
-    isRepeatable: ({ isUnclean }) => !isUnclean,
+    isRepeatable: ({ isUnclean, withoutWitness }) => !isUnclean && !withoutWitness,
     isReadBack: true,
     run: ({ controller, caller }, request) =>
       controller.plan(
         false,
         (plan) => electLeaders(plan, request),
-        askedBy(caller, request.isUnclean ? 'an unclean election' : 'the preferred leaders'),
+        askedBy(caller, electionText(request)),
       ),
   },
   unregisterBroker: {
     isRepeatable: never,
     isReadBack: true,
-    run: ({ controller, caller }, nodeId) =>
-      controller.write((image) => unregisterBroker(image, nodeId), askedBy(caller)),
+    run: ({ controller, quorum, caller }, id) =>
+      removeNode(controller, quorum, id, askedBy(caller)),
   },
   upgradeCluster: {
     isRepeatable: always,
@@ -543,11 +547,13 @@ export const operations: {
   },
   addVoter: {
     isRepeatable: never,
-    run: ({ quorum }, id) => quorum.addVoter(id),
+    run: ({ controller, quorum }, id) =>
+      changeVoters(controller, quorum, () => quorum.addVoter(id)),
   },
   removeVoter: {
     isRepeatable: never,
-    run: ({ quorum }, id, force) => quorum.removeVoter(id, force),
+    run: ({ controller, quorum }, id, force) =>
+      changeVoters(controller, quorum, () => quorum.removeVoter(id, force)),
   },
   transferLeadership: {
     // If the response was lost, the node leads already, and the repetition succeeds.

@@ -2,6 +2,7 @@ import { CorruptError } from '../../codec/reader.ts';
 import {
   type BrokerEpoch,
   brokerEpoch,
+  type DamagedReplica,
   type LeaderEpoch,
   leaderEpoch,
   NO_BROKER_EPOCH,
@@ -158,15 +159,25 @@ export function fromRegistration({
   };
 }
 
-export const fromHeartbeat = (beat: messages.HeartbeatRequest): BrokerHeartbeat => ({
+export const fromHeartbeat = ({
+  conflicts,
+  ...beat
+}: messages.HeartbeatRequest): BrokerHeartbeat => ({
   ...beat,
   nodeId: nodeIdOf(beat.nodeId),
   brokerEpoch: brokerEpochOf(beat.brokerEpoch),
-  damaged: beat.damaged.map(({ topicId, partition, isReadable }) => ({
-    topicId: topicIdOf(topicId),
-    partition: fromZero(partition, 'a partition'),
-    isReadable,
-  })),
+  damaged: beat.damaged.map(fromDamaged),
+  ...(conflicts.length > 0 && { conflicts: conflicts.map(fromDamaged) }),
+});
+
+const fromDamaged = ({
+  topicId,
+  partition,
+  isReadable,
+}: messages.DamagedPartition): DamagedReplica => ({
+  topicId: topicIdOf(topicId),
+  partition: fromZero(partition, 'a partition'),
+  isReadable,
 });
 
 export const fromIsrRequest = (request: messages.ChangeIsrRequest): IsrRequest => ({

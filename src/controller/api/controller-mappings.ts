@@ -82,7 +82,7 @@ export const mappings: Mappings = {
   },
   heartbeat: {
     request: {
-      to: ([beat]) => beat,
+      to: ([beat]) => ({ conflicts: [], ...beat }),
       from: (request) => [codecs.fromHeartbeat(request)],
     },
     response: { to: (response) => response, from: (response) => response },
@@ -122,7 +122,8 @@ export const mappings: Mappings = {
   },
   reassignPartitions: {
     request: {
-      to: ([{ partitions, topics, drained }, validateOnly = false]) => ({
+      to: ([{ partitions, topics, drained, isPlanned }, validateOnly = false]) => ({
+        isPlanned,
         topics,
         drainedIds: drained,
         validateOnly,
@@ -135,6 +136,7 @@ export const mappings: Mappings = {
             replicas: replicaIds,
           })),
           topics: request.topics,
+          ...(request.isPlanned && { isPlanned: true }),
           drained: request.drainedIds.map(codecs.nodeIdOf),
         },
         request.validateOnly,
@@ -153,7 +155,8 @@ export const mappings: Mappings = {
   },
   electLeaders: {
     request: {
-      to: ([{ partitions, isUnclean, rankings = [] }]) => ({
+      to: ([{ partitions, isUnclean, rankings = [], withoutWitness }]) => ({
+        withoutWitness,
         partitions,
         unclean: isUnclean,
         rankings: rankings.map(({ topic, partition, replicas, waitingEpoch }) => ({
@@ -163,8 +166,9 @@ export const mappings: Mappings = {
           waitingEpoch,
         })),
       }),
-      from: ({ partitions, unclean, rankings }) => [
+      from: ({ partitions, unclean, rankings, withoutWitness }) => [
         {
+          ...(withoutWitness && { withoutWitness }),
           partitions,
           isUnclean: unclean,
           rankings: rankings.map(({ replicaIds, ...each }) => ({

@@ -1,6 +1,7 @@
 import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
 import { type BrokerImage, isActive, type MetadataImage } from '../../metadata/image.ts';
 import type { BrokerState, MetadataRecord } from '../../metadata/metadata-records.ts';
+import { holdRecords } from '../../metadata/repair.ts';
 import type { DiskReport } from '../../model/disk-report.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { BrokerEpoch, DamagedReplica, NodeId } from '../../model/ids.ts';
@@ -19,6 +20,8 @@ export interface BrokerHeartbeat {
   readonly wantsShutdown: boolean;
   /** The replicas on the broker that have lost safe records. */
   readonly damaged: readonly DamagedReplica[];
+  /** Its replicas with acknowledged records that their leaders lack. Not every heartbeat has them. */
+  readonly conflicts?: readonly DamagedReplica[];
   /** The newest event of the cluster that the broker has. Older brokers want none. */
   readonly lastEventId?: number | undefined;
   /** The longest recent pause of the broker's event loop. Older brokers report none. */
@@ -71,7 +74,10 @@ export function heartbeat(
   const { state, records } = nextState(image, broker, beat, isCaughtUp);
   const isFenced = state === 'fenced';
   const shouldShutdown = beat.wantsShutdown && isFenced;
-  return { records, response: { isFenced, isCaughtUp, shouldShutdown } };
+  const holds = (beat.conflicts ?? []).flatMap(({ topicId, partition }) =>
+    holdRecords(image, topicId, partition, [nodeId]),
+  );
+  return { records: [...holds, ...records], response: { isFenced, isCaughtUp, shouldShutdown } };
 }
 
 /**

@@ -1,3 +1,7 @@
+import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { cancelOwedVote, repairRecord } from '../../metadata/repair.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { BrokerEpoch, NodeId } from '../../model/ids.ts';
 import type { QuorumMember } from '../api/quorum-api.ts';
@@ -5,16 +9,26 @@ import type { Controller } from '../controller.ts';
 import type { QuorumAdmin } from '../quorum-admin.ts';
 import { type BrokerRegistration, registerBroker } from './register-broker.ts';
 import { replaceBroker } from './replace-broker.ts';
+import { unregisterBroker } from './unregister-broker.ts';
 
 // A node first joins the quorum and then registers as a broker, and it can die in between. So the
 // member and the broker with one id may have different data directories. Each step here names the
 // directory that it means: by the time it runs, another one may have the id.
+
+/** A replacement that no operator has asked for. */
+export interface AutomaticReplacement {
+  /** Of the empty node that waits. */
+  readonly directoryId: string;
+  /** Whether it is still safe in the metadata that it would change. */
+  holdsIn(image: MetadataImage): boolean;
+}
 
 /** Gives up the data directory of a stopped node, as a broker and as a member of the quorum. */
 export async function giveUpNode(
   controller: Controller,
   quorum: QuorumAdmin,
   id: NodeId,
+  automatic?: AutomaticReplacement,
 ): Promise<void> {
   // A node that has just been elected may not have applied its log yet.
   await controller.committedPosition();
@@ -25,21 +39,41 @@ export async function giveUpNode(
   const isFenced = (): boolean => controller.image.brokers.get(id)?.state === 'fenced';
   const state = await quorum.probe({ id, directoryId }, isFenced);
   if (state === 'running' && directoryId === broker?.directoryId) {
+    // A script may come after the controller has done it.
+    const { replaced = [] } = controller.image.repair ?? {};
+    if (
+      !automatic &&
+      replaced.some((each) => each.nodeId === id && each.directoryId === directoryId)
+    )
+      return;
     const detail = `node ${id} runs with data directory ${directoryId}; stop it first`;
     throw new ApiError(Errors.INVALID_REQUEST, detail);
   }
   // A running member with another directory is the replacement, which stays.
   const isStopped = state === 'stopped';
   const lost = [broker?.directoryId, ...(isStopped ? [directoryId] : [])];
-  const role = isStopped && member?.role === 'voter' ? 'voter' : (broker?.lostAs ?? 'observer');
-  const giveUpBroker = (): Promise<void> =>
-    controller.write(
-      (image, position) =>
-        lost.includes(image.brokers.get(id)?.directoryId)
-          ? replaceBroker(image, position, id, role)
-          : { records: [], response: undefined },
-      `the data directory of broker ${id} was given up`,
+  const isVoter = isStopped && member?.role === 'voter';
+  const decide = (image: MetadataImage, position: number): WriteResult<MetadataRecord, void> => {
+    const known = image.brokers.get(id);
+    if (!lost.includes(known?.directoryId)) return { records: [], response: undefined };
+    // A vote that is owed has an heir already.
+    const role =
+      isVoter && image.repair?.owedVote?.fromId !== id ? 'voter' : (broker?.lostAs ?? 'observer');
+    if (automatic === undefined || known?.lostAs !== undefined)
+      return replaceBroker(image, position, id, role);
+    if (!automatic.holdsIn(image))
+      throw new ApiError(Errors.INVALID_REQUEST, 'the cluster has changed meanwhile');
+    const others = image.repair?.replaced.filter(
+      ({ nodeId }) => nodeId !== id && image.brokers.has(nodeId),
     );
+    const replaced = [...(others ?? []), { nodeId: id, directoryId: automatic.directoryId }];
+    const { records } = replaceBroker(image, position, id, role);
+    return { records: [...records, repairRecord(image, { replaced })], response: undefined };
+  };
+  const reason = automatic
+    ? `node ${id} has come back with an empty data directory, and others serve all its partitions`
+    : `the data directory of broker ${id} was given up`;
+  const giveUpBroker = (): Promise<void> => controller.write(decide, reason);
   await quorum.whileLeaving(id, async () => {
     await giveUpBroker();
     if (!isStopped) return;
@@ -50,6 +84,41 @@ export async function giveUpNode(
     await giveUpBroker();
   });
 }
+
+/** Removes a broker that is gone for good, and its place in the quorum if a live majority remains. */
+export async function removeNode(
+  controller: Controller,
+  quorum: QuorumAdmin,
+  id: NodeId,
+  reason: string,
+): Promise<void> {
+  const { directoryId } = await controller.write((image) => {
+    const { records } = unregisterBroker(image, id);
+    return { records, response: image.brokers.get(id)! };
+  }, reason);
+  try {
+    if ((await quorum.probe({ id, directoryId }, () => true)) !== 'stopped') return;
+    await quorum.whileChangingVoters(() => quorum.removeMember({ id, directoryId }));
+  } catch (error) {
+    // The broker is removed, so the call must not be repeated. Health names a voter that is left.
+    if (!(error instanceof ApiError)) throw error;
+  }
+}
+
+/** An operator's change of the voters ends the passing of a vote, which would undo it. */
+export const changeVoters = (
+  controller: Controller,
+  quorum: QuorumAdmin,
+  change: () => Promise<void>,
+): Promise<void> =>
+  quorum.whileChangingVoters(async () => {
+    if (controller.image.repair?.owedVote !== undefined)
+      await controller.write(
+        (image) => ({ records: cancelOwedVote(image), response: undefined }),
+        'an operator changes the voters',
+      );
+    await change();
+  });
 
 /** Registers a broker. If it replaces a lost voter, it gets the vote. */
 export async function registerNode(

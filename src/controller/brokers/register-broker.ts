@@ -1,8 +1,15 @@
 import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
 import type { BrokerImage, MetadataImage, TopicImage } from '../../metadata/image.ts';
 import type { MetadataRecord, RegisterBrokerRecord } from '../../metadata/metadata-records.ts';
+import { canRepair } from '../../metadata/repair.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import { type BrokerEpoch, brokerEpoch, NO_BROKER_EPOCH, type TopicId } from '../../model/ids.ts';
+import {
+  type BrokerEpoch,
+  brokerEpoch,
+  NO_BROKER_EPOCH,
+  type NodeId,
+  type TopicId,
+} from '../../model/ids.ts';
 import { lostDisk } from '../../quorum/bootstrap/lost-disk.ts';
 import {
   hasReplicas,
@@ -66,7 +73,8 @@ function recordOf(
   registration: BrokerRegistration,
   epoch: BrokerEpoch,
 ): RegisterBrokerRecord {
-  const { isFenced, previousBrokerEpoch: _, lossyTopics: __, ...broker } = registration;
+  const { isFenced, previousBrokerEpoch: _, lossyTopics: __, machine, ...rest } = registration;
+  const broker = machine && canRepair(image) ? { ...rest, machine } : rest;
   const { nodeId, directoryId } = broker;
   const start = { brokerEpoch: epoch, statePosition: epoch };
   const record = { type: 'register-broker', ...broker, ...start } as const;
@@ -75,6 +83,17 @@ function recordOf(
   if (!(isFenced ?? hasOthers)) return { ...record, state: 'unfenced', servedEpoch: epoch };
   const servedEpoch = known?.directoryId === directoryId ? known.servedEpoch : NO_BROKER_EPOCH;
   return { ...record, state: 'fenced', servedEpoch };
+}
+
+/** Whether the broker with this id has its replicas in another data directory, which still counts. */
+export function hasOtherDirectory(
+  image: MetadataImage,
+  nodeId: NodeId,
+  directoryId: string,
+): boolean {
+  const known = image.brokers.get(nodeId);
+  const isOther = known !== undefined && known.directoryId !== directoryId;
+  return isOther && known.lostAs === undefined && hasReplicas(image, nodeId);
 }
 
 /** Refuses a data directory that lacks records which the registered one has. */
@@ -111,7 +130,7 @@ function checkDirectory(
 function checkRegistration(registration: BrokerRegistration): void {
   const { nodeId, host, port, rack, incarnationId, directoryId } = registration;
   const { listeners, features, peerAddress } = registration;
-  const texts = [host, rack, incarnationId, directoryId, peerAddress];
+  const texts = [host, rack, registration.machine ?? '', incarnationId, directoryId, peerAddress];
   for (const { name, host: to, securityProtocol } of listeners) {
     texts.push(name, to, securityProtocol);
   }

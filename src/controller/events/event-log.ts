@@ -6,7 +6,7 @@ import { type EventKind, type Happening, NAMED_MAX } from './events-of.ts';
 
 const KEPT_MAX = 200;
 /**
- * Changes of leaders for one reason make one event in this time. A large move ends in thousands of
+ * Changes of partitions for one reason make one event in this time. A large move ends in thousands of
  * entries.
  */
 const GATHER_MS = 5_000;
@@ -20,6 +20,10 @@ const LINES: { readonly [kind in EventKind]: readonly ['info' | 'warn', string, 
     'broker-removed': ['info', 'a broker was removed', 'broker'],
     'broker-degraded': ['warn', 'a broker is degraded', 'broker'],
     'broker-recovered': ['info', 'a broker is no longer degraded', 'broker'],
+    'broker-replaced': ['warn', 'an empty data directory replaces that of a broker', 'broker'],
+    'vote-passing': ['warn', 'the vote of a node passes to another', 'broker'],
+    'vote-settled': ['info', 'the passing of a vote has ended', 'broker'],
+    'replicas-moving': ['info', 'replicas move to other brokers'],
     'leaders-moved': ['info', 'partitions have new leaders'],
     'leaders-lost': ['warn', 'partitions have lost their leaders'],
     'topic-settings': ['info', 'settings of a topic were changed', 'topic'],
@@ -73,7 +77,7 @@ export class EventLog {
         continue;
       }
       this.#publish(event);
-      if (event.kind.startsWith('leaders'))
+      if (/^(leaders|replicas)/.test(event.kind))
         this.#gathering.set(key, { untilMs: nowMs + GATHER_MS });
     }
   }

@@ -1,6 +1,6 @@
 import { hasReservedPrefix, type MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
-import { isOnline } from '../../metadata/partition-health.ts';
+import { isOnline, targetOf } from '../../metadata/partition-health.ts';
 import { type NodeId, partitionName } from '../../model/ids.ts';
 import type { EventChange } from '../../rpc/generated/varve/v1/admin.ts';
 
@@ -10,6 +10,10 @@ export type EventKind =
   | 'broker-removed'
   | 'broker-degraded'
   | 'broker-recovered'
+  | 'broker-replaced'
+  | 'vote-passing'
+  | 'vote-settled'
+  | 'replicas-moving'
   | 'leaders-moved'
   | 'leaders-lost'
   | 'topic-settings'
@@ -44,11 +48,19 @@ export const eventsOf = (
   ...records.flatMap((record) => brokerEvent(before, record) ?? []),
   ...settingEvents(before, records),
   ...leaderEvents(before, records),
+  ...moveEvents(before, records),
 ];
 
 function brokerEvent(image: MetadataImage, record: MetadataRecord): Happening | undefined {
   const of = (kind: EventKind, id: NodeId) => ({ kind, subject: `${id}`, count: 1, changes: [] });
   if (record.type === 'unregister-broker') return of('broker-removed', record.nodeId);
+  if (record.type === 'repair-state') {
+    const [owed, before] = [record.owedVote, image.repair?.owedVote];
+    if (owed?.fromId !== before?.fromId || owed?.heirId !== before?.heirId)
+      return of(owed ? 'vote-passing' : 'vote-settled', (owed ?? before)!.fromId);
+    const last = record.replaced.at(-1);
+    return last && of('broker-replaced', last.nodeId);
+  }
   if (record.type === 'broker-degraded')
     return of(record.cause === null ? 'broker-recovered' : 'broker-degraded', record.nodeId);
   if (record.type !== 'broker-change' && record.type !== 'register-broker') return undefined;
@@ -91,6 +103,31 @@ function leaderEvents({ topics }: MetadataImage, records: readonly MetadataRecor
       ...event,
       changes: [...changes, ...internal].slice(0, NAMED_MAX),
     }));
+}
+
+/** The moves that the controller begins by itself. The record of each follows that of its mark. */
+function moveEvents({ topics }: MetadataImage, records: readonly MetadataRecord[]): Happening[] {
+  const moves = records.flatMap((mark, at) => {
+    const [change, isMove] = [records[at + 1], mark.type === 'partition-marks' && mark.isAutomatic];
+    if (!isMove || change?.type !== 'partition-change' || change.assignment === undefined)
+      return [];
+    const { name: topic, partitions } = topics.get(change.topicId)!;
+    const name = partitionName({ topic, partition: change.index });
+    return {
+      name,
+      before: `${targetOf(partitions[change.index]!)}`,
+      after: `${targetOf(change.assignment)}`,
+    };
+  });
+  if (moves.length === 0) return [];
+  return [
+    {
+      kind: 'replicas-moving',
+      subject: '',
+      count: moves.length,
+      changes: moves.slice(0, NAMED_MAX),
+    },
+  ];
 }
 
 function settingEvents(before: MetadataImage, records: readonly MetadataRecord[]): Happening[] {

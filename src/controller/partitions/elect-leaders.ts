@@ -6,9 +6,11 @@ import {
   topicByName,
 } from '../../metadata/image.ts';
 import type { PartitionChangeRecord } from '../../metadata/metadata-records.ts';
+import { holdRecords } from '../../metadata/repair.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import type { ChangePlan } from '../change-plan.ts';
+import { giveUpWitnesses } from './give-up-witnesses.ts';
 import { changeEach, changePartition } from './partition-changes.ts';
 
 export interface ElectionRequest {
@@ -18,6 +20,8 @@ export interface ElectionRequest {
    * Allows a replica that may lack records to lead if no other can. Those records are then lost.
    */
   readonly isUnclean: boolean;
+  /** Ends the wait of leaders for witnesses instead. It needs a ranking of each that waits. */
+  readonly withoutWitness?: boolean;
   /** Needed for each partition of an unclean election that has several candidates. */
   readonly rankings?: readonly Ranking[];
 }
@@ -77,18 +81,17 @@ export const uncleanCandidates = (
 /** Elects preferred leaders, or if `isUnclean` a leader for partitions that nobody serves. */
 export function electLeaders(
   plan: ChangePlan,
-  { partitions, isUnclean, rankings = [] }: ElectionRequest,
+  { partitions, isUnclean, withoutWitness, rankings = [] }: ElectionRequest,
 ): ElectedLeader[] {
   const asked = partitions.length > 0 ? partitions : allPartitions(plan.image);
   const ranked = new Map(rankings.map((each) => [partitionName(each), each]));
   const elected = asked.map(({ topic, partition }) => {
-    const error = elect(
-      plan,
-      topic,
-      partition,
-      isUnclean,
-      ranked.get(partitionName({ topic, partition })),
-    );
+    const name = { topic, partition };
+    const ranking = ranked.get(partitionName(name));
+    const error =
+      withoutWitness && topicByName(plan.image, topic)?.partitions[partition]
+        ? giveUpWitnesses(plan, name, ranking?.waitingEpoch)
+        : elect(plan, topic, partition, isUnclean, ranking);
     const leader = topicByName(plan.image, topic)?.partitions[partition]?.leader ?? null;
     return { topic, partition, leader, ...(error === null ? {} : { error }) };
   });
@@ -137,7 +140,10 @@ function elect(
       return refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
     }
     const wanted = { isr: [next], leader: next, lost: new Set(replicas), isUnclean };
-    return plan.add([changePartition(image, topic, index, wanted)!]);
+    const refusal = plan.add([changePartition(image, topic, index, wanted)!]);
+    if (refusal === null)
+      plan.addWithoutLimit(holdRecords(plan.image, topic.topicId, index, replicas));
+    return refusal;
   }
   if (!isr.includes(preferred) || !isInService(preferred)) {
     const detail = `${shown} cannot be led by broker ${preferred}, which is not in sync`;

@@ -7,18 +7,19 @@ import {
 } from '../../metadata/image.ts';
 import type { ReplicaAssignment } from '../../metadata/metadata-records.ts';
 import { isMoving, targetOf } from '../../metadata/partition-health.ts';
+import { markRecords, type PartitionMarks } from '../../metadata/repair.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import { REPLICATION_LEVEL } from '../../model/features.ts';
 import { isHiddenName, topicIdIn } from '../../model/hidden-name.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
-import { cordon, cordonHint, isCordoned } from '../brokers/cordon.ts';
+import { cordon, cordonHint } from '../brokers/cordon.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import { checkReplicas } from '../topics/manual-assignment.ts';
-import { nextReplica, type PlacementBroker } from '../topics/placement.ts';
 import { checkReplicationFactor } from '../topics/replication-factor.ts';
 import { changePartition } from './partition-changes.ts';
+import { Places } from './places.ts';
 
 export interface Reassignment {
   readonly topic: string;
@@ -34,6 +35,8 @@ export interface ReassignmentRequest {
   readonly topics: readonly { readonly topic: string; readonly replicationFactor: number }[];
   /** Brokers from which all replicas are moved away. */
   readonly drained: readonly NodeId[];
+  /** A plan has chosen the brokers of `partitions`, not a person, so they are not pinned. */
+  readonly isPlanned?: boolean | undefined;
 }
 
 /** The move that has begun, or why it has not. */
@@ -52,16 +55,16 @@ export interface ReassignedPartition {
  */
 export function reassignPartitions(
   plan: ChangePlan,
-  { partitions, topics, drained }: ReassignmentRequest,
+  { partitions, topics, drained, isPlanned }: ReassignmentRequest,
 ): ReassignedPartition[] {
   return [
-    ...partitions.map((move) => reassign(plan, move)),
+    ...partitions.map((move) => reassign(plan, move, !isPlanned)),
     ...topics.flatMap(({ topic, replicationFactor }) => {
       const changed = changeReplicationFactor(plan, topic, replicationFactor);
       return 'error' in changed ? { topic, partition: -1, replicas: [], error: changed } : changed;
     }),
     ...drained.flatMap((nodeId) => {
-      const moved = drainBroker(plan, nodeId);
+      const moved = drainBroker(plan, nodeId, drained);
       return 'error' in moved ? { topic: '', partition: -1, replicas: [], error: moved } : moved;
     }),
   ];
@@ -76,6 +79,7 @@ function movableTopic(image: MetadataImage, name: string): TopicImage | undefine
 function reassign(
   plan: ChangePlan,
   { topic: name, partition: index, replicas }: Reassignment,
+  isPinned: boolean,
 ): ReassignedPartition {
   const topic = movableTopic(plan.image, name);
   const partition = topic?.partitions[index];
@@ -84,7 +88,7 @@ function reassign(
       ? refuse('UNKNOWN_TOPIC_OR_PARTITION', `there is no partition ${index} of topic "${name}"`)
       : replicas.length === 0
         ? takeBack(plan, topic, index)
-        : checkedMove(plan, topic, index, replicas);
+        : checkedMove(plan, topic, index, replicas, isPinned);
   return result(plan.image, name, index, refusal);
 }
 
@@ -103,21 +107,19 @@ function changeReplicationFactor(
   }
   const refusal = checkReplicationFactor(name, factor, plan.image);
   if (refusal !== null) return refusal;
-  const loads = loadsOf(plan.image);
+  const places = new Places(plan);
   const inService = [...plan.image.brokers.values()].filter(isActive).length;
   if (factor > inService && topic.partitions.some((each) => targetOf(each).length < factor)) {
     const detail = `topic "${name}" cannot have ${factor} replicas: there ${inService === 1 ? 'is 1 broker' : `are ${inService} brokers`} in service`;
     return refuse('INVALID_REPLICATION_FACTOR', detail);
   }
   return topic.partitions.map((partition, index) => {
-    const replicas = bestReplicas(plan.image, partition, factor);
-    while (replicas.length < factor) {
-      const next = findPlace(plan.image, replicas, loads);
-      if (next === undefined) {
-        const detail = `${partitionName({ topic: name, partition: index })} cannot have ${factor} replicas${cordonHint(plan.image, replicas)}`;
-        return result(plan.image, name, index, refuse('INVALID_REPLICATION_FACTOR', detail));
-      }
-      replicas.push(next);
+    const kept = bestReplicas(plan.image, partition, factor);
+    const added = places.fill(topic, index, kept, factor).filter((node) => !kept.includes(node));
+    const replicas = [...kept, ...added];
+    if (replicas.length < factor) {
+      const detail = `${partitionName({ topic: name, partition: index })} cannot have ${factor} replicas${cordonHint(plan.image, replicas)}`;
+      return result(plan.image, name, index, refuse('INVALID_REPLICATION_FACTOR', detail));
     }
     const refused = move(plan, topic, index, replicas);
     return result(plan.image, name, index, refused);
@@ -142,27 +144,31 @@ function bestReplicas(image: MetadataImage, partition: PartitionImage, most: num
 
 /**
  * Moves all replicas of a broker to other brokers, so that it can be removed. It gets no new ones.
+ *
+ * @param drained all brokers of the request, none of which gets any
  */
-function drainBroker(plan: ChangePlan, nodeId: NodeId): ReassignedPartition[] | Refusal {
+function drainBroker(
+  plan: ChangePlan,
+  nodeId: NodeId,
+  drained: readonly NodeId[],
+): ReassignedPartition[] | Refusal {
   const { image } = plan;
   if (!image.brokers.has(nodeId)) {
     return refuse('BROKER_ID_NOT_REGISTERED', `there is no broker ${nodeId}`);
   }
-  const loads = loadsOf(image);
-  for (const broker of loads.keys()) if (broker.nodeId === nodeId) loads.delete(broker);
+  const places = new Places(plan, drained);
   const moved: ReassignedPartition[] = [];
   for (const topic of image.topics.values()) {
     for (const [index, partition] of topic.partitions.entries()) {
       const target = targetOf(partition);
       if (!target.includes(nodeId)) continue;
       const rest = target.filter((node) => node !== nodeId);
-      const next = findPlace(image, rest, loads);
-      const wanted = target.flatMap((node) => (node === nodeId ? (next ?? []) : node));
+      const wanted = places.fill(topic, index, rest, target.length);
       // Nobody can lower the replication factor of a deleted topic, so it makes do with fewer
       // copies.
       const refusal =
-        next !== undefined || (topic.deletion !== undefined && rest.length > 0)
-          ? move(plan, topic, index, wanted)
+        wanted.length > rest.length || (topic.deletion !== undefined && rest.length > 0)
+          ? move(plan, topic, index, wanted, { isPinned: false })
           : noPlace(image, { topic: topic.name, partition: index }, nodeId, target);
       moved.push(result(plan.image, topic.name, index, refusal));
     }
@@ -202,11 +208,12 @@ function checkedMove(
   topic: TopicImage,
   index: number,
   replicas: readonly number[],
+  isPinned: boolean,
 ): Refusal | null {
   const placed = checkReplicas(plan.image, [replicas], replicas.length);
   if ('error' in placed) return placed;
   const refusal = checkReplicationFactor(topic.name, replicas.length, plan.image);
-  return refusal ?? move(plan, topic, index, placed[0]!);
+  return refusal ?? move(plan, topic, index, placed[0]!, { isPinned });
 }
 
 function takeBack(plan: ChangePlan, topic: TopicImage, index: number): Refusal | null {
@@ -219,14 +226,16 @@ function takeBack(plan: ChangePlan, topic: TopicImage, index: number): Refusal |
 }
 
 /** The replicas before an unfinished move. */
-const originalOf = ({ replicas, adding }: PartitionImage): NodeId[] =>
+export const originalOf = ({ replicas, adding }: PartitionImage): NodeId[] =>
   replicas.filter((node) => !adding.includes(node));
 
-function move(
+/** Begins a move in place of any unfinished one. */
+export function move(
   plan: ChangePlan,
   { topicId, name }: TopicImage,
   index: number,
   target: readonly NodeId[],
+  marks: Partial<PartitionMarks> = {},
 ): Refusal | null {
   const { image } = plan;
   const tooEarly = checkCanMove(image, { topic: name, partition: index });
@@ -253,7 +262,9 @@ function move(
   const canLead = (node: NodeId): boolean => isActive(image.brokers.get(node));
   const leader = before === null || isr.includes(before) ? before : (isr.find(canLead) ?? null);
   const record = changePartition(image, topic, index, { isr, leader, assignment });
-  return record === undefined ? null : plan.add([record]);
+  // Before the change, which ends the mark of an automatic move if it copies nothing.
+  const marked = markRecords(image, topicId, index, { isAutomatic: false, ...marks });
+  return plan.add([...marked, record!]);
 }
 
 /**
@@ -262,36 +273,4 @@ function move(
 export function checkCanMove(image: MetadataImage, partition: TopicPartition): Refusal | null {
   const needs = `${partitionName(partition)} cannot move yet: a move needs`;
   return checkFeature(image, REPLICATION_LEVEL, needs, 'INVALID_UPDATE_VERSION');
-}
-
-/** The number of replicas on each broker that takes new ones. */
-export function loadsOf(image: MetadataImage): Map<PlacementBroker, number> {
-  const { brokers, topics } = image;
-  const counts = new Map<NodeId, number>();
-  for (const { partitions } of topics.values()) {
-    for (const { replicas } of partitions) {
-      for (const node of replicas) counts.set(node, (counts.get(node) ?? 0) + 1);
-    }
-  }
-  const open = [...brokers.values()]
-    .filter((broker) => isActive(broker) && !isCordoned(image, broker.nodeId))
-    .toSorted((a, b) => a.nodeId - b.nodeId);
-  return new Map(open.map((broker) => [broker, counts.get(broker.nodeId) ?? 0]));
-}
-
-/**
- * Chooses a broker for one more replica and counts it in `loads`. Undefined if every broker has a
- * replica already.
- */
-export function findPlace(
-  { brokers }: MetadataImage,
-  replicas: readonly NodeId[],
-  loads: Map<PlacementBroker, number>,
-): NodeId | undefined {
-  const free = [...loads.keys()].filter(({ nodeId }) => !replicas.includes(nodeId));
-  if (free.length === 0) return undefined;
-  const here = replicas.flatMap((node) => brokers.get(node) ?? []);
-  const broker = nextReplica(here, free, loads);
-  loads.set(broker, loads.get(broker)! + 1);
-  return broker.nodeId;
 }

@@ -1,12 +1,13 @@
 import { isActive, topicByName } from '../../metadata/image.ts';
 import { ApiError, type ErrorName, Errors } from '../../model/errors.ts';
-import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { BeginPartitionAnewResponse } from '../../rpc/generated/varve/v1/admin.ts';
 import { cordonHint } from '../brokers/cordon.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import { hasVersions } from '../topics/keyed-topics.ts';
 import { changePartition } from './partition-changes.ts';
-import { checkCanMove, findPlace, loadsOf } from './reassign-partitions.ts';
+import { Places } from './places.ts';
+import { checkCanMove } from './reassign-partitions.ts';
 
 /**
  * Gives up all records of a partition whose brokers, or replicas, are lost for good. The partition
@@ -49,12 +50,7 @@ export function recreatePartition(
     const detail = `${shown} cannot begin empty: its topic has key.index=${topic.configs.get('key.index')}, and would give out its versions a second time; copy what the other partitions have, then delete the topic and create it again`;
     throw refused('INVALID_REQUEST', detail);
   }
-  const loads = loadsOf(image);
-  for (const broker of loads.keys()) if (replicas.includes(broker.nodeId)) loads.delete(broker);
-  const chosen: NodeId[] = [];
-  while (chosen.length < Math.min(replicas.length - adding.length, loads.size)) {
-    chosen.push(findPlace(image, chosen, loads)!);
-  }
+  const chosen = new Places(plan).fill(topic, index, [], replicas.length - adding.length, replicas);
   const [first] = chosen;
   if (first === undefined) {
     throw refused(

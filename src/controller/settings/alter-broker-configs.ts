@@ -14,6 +14,7 @@ import {
 } from '../../replication/dynamic-settings.ts';
 import { cordonSetting } from '../brokers/cordon.ts';
 import type { ChangePlan } from '../change-plan.ts';
+import { repairSettings } from '../repair/repair-config.ts';
 import type { ChangedTopic } from '../topics/change-topics.ts';
 import { shownKey, TopicConfigRules } from '../topics/topic-configs.ts';
 import { followMinimum } from '../topics/topic-defaults.ts';
@@ -47,6 +48,7 @@ export const alterableSettings: AnySettingGroup = {
   cordonSetting,
   followerRateSetting,
   moveRateSetting,
+  ...repairSettings,
   accessMode: accessSettings.mode,
 };
 
@@ -55,7 +57,7 @@ const keys = Object.values(alterableSettings).map(({ key }) => key);
 class BrokerConfigRules extends TopicConfigRules {
   override checkKey(key: string): Refusal | null {
     if (keys.includes(key)) return null;
-    const detail = `${shownKey(key)} cannot change while a broker runs: only defaults for topics, ${accessSettings.mode.key}, ${copyRateSetting.key}, ${moveRateSetting.key}, the rates of remote.log.manager and ${cordonSetting.key} can, other settings need a restart`;
+    const detail = `${shownKey(key)} cannot change while a broker runs: only defaults for topics, ${accessSettings.mode.key}, ${repairSettings.repairMode.key} and its delay, ${copyRateSetting.key}, ${moveRateSetting.key}, the rates of remote.log.manager and ${cordonSetting.key} can, other settings need a restart`;
     return refuse('INVALID_REQUEST', `${detail}${hintFor(key, keys)}`);
   }
 }
@@ -99,7 +101,7 @@ function alter(plan: ChangePlan, change: ConfigChanges): Refusal | null {
       );
     }
     if (nodeId !== null && !keysOfOneBroker.includes(key)) {
-      const detail = `${key} must be the same for all ${key === accessSettings.mode.key ? 'brokers' : 'replicas'}: set it for all brokers (without --node, or with --entity-default)`;
+      const detail = `${key} must be the same for all ${key === accessSettings.mode.key || key.startsWith(repairSettings.repairMode.key) ? 'brokers' : 'replicas'}: set it for all brokers (without --node, or with --entity-default)`;
       return refuse('INVALID_CONFIG', detail);
     }
     records.push({ type: 'broker-config', nodeId, key, value });

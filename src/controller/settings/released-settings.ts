@@ -10,10 +10,12 @@ import {
   DEPLOYS_LEVEL,
   KAFKA_SETTINGS_LEVEL,
   LIFE_CYCLE_LEVEL,
+  REPAIR_LEVEL,
   TIERS_LEVEL,
 } from '../../model/features.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import { tierRateSettings } from '../../replication/dynamic-settings.ts';
+import { repairSettings } from '../repair/repair-config.ts';
 
 const KEYS_OF_LEVEL_6 = [
   topicLogSettings.deletionProtection.key,
@@ -24,6 +26,10 @@ const KEYS_OF_LEVEL_6 = [
   topicLogSettings.copySourceEnd.key,
   topicLogSettings.isIncompleteCopy.key,
 ];
+
+const KEYS_OF_LEVEL_8 = [topicLogSettings.witnessWaitMs, ...Object.values(repairSettings)].map(
+  ({ key }) => key,
+);
 
 /**
  * Refuses settings that older nodes of the cluster would misread. Nodes below metadata.version 4
@@ -50,6 +56,7 @@ export function checkOlderNodes(
 }
 
 function levelOf(key: string, value: string): number {
+  if (KEYS_OF_LEVEL_8.includes(key)) return REPAIR_LEVEL;
   if (key === topicLogSettings.copyCutover.key) return DEPLOYS_LEVEL;
   if (key === topicLogSettings.deduplicationWindowMs.key) return DEDUPLICATION_LEVEL;
   if (key === topicLogSettings.isCompressionActive.key) return COMPRESSION_LEVEL;

@@ -13,7 +13,7 @@ import { kindDefaultsOf } from '../../metadata/topic-kinds.ts';
 import { DEDUPLICATION_WINDOW, deduplicationWindowOf } from '../../model/deduplication.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
-import { type ChangePlan, type DecisionContext, newPartitions } from '../change-plan.ts';
+import { type ChangePlan, type DecisionContext, newPartitions, pinNew } from '../change-plan.ts';
 import { type ConfigChanges, wantedConfigs } from '../settings/config-changes.ts';
 import { checkOlderNodes } from '../settings/released-settings.ts';
 import { withCompressionMark } from './compressed-topics.ts';
@@ -158,18 +158,15 @@ export function createPartitions(
         count: totalCount - count,
         replicationFactor: replicas.length,
       });
-      return 'error' in placed ? placed : newPartitions(plan.image, topic.topicId, count, placed);
+      if ('error' in placed) return placed;
+      const refused = plan.add(newPartitions(plan.image, topic.topicId, count, placed));
+      if (refused === null) pinNew(plan, topic.topicId, count);
+      return refused ?? [];
     }
     const nowhere = checkPlaces(name, replicas.length, plan.image, voters);
     if (nowhere !== null) return nowhere;
-    const counts = { partitionCount: totalCount - count, replicationFactor: replicas.length };
-    const placed = placePartitions(
-      plan.image,
-      voters,
-      counts,
-      // Continues where the existing partitions have stopped.
-      (brokers) => brokers.findIndex(({ nodeId }) => nodeId === replicas[0]) + count,
-    );
+    const counts = { count: totalCount - count, factor: replicas.length };
+    const placed = placePartitions(plan, voters, topic, counts);
     return newPartitions(plan.image, topic.topicId, count, placed);
   });
 }

@@ -3,7 +3,7 @@ import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
 import { keyedKind, storedDefaults, type TopicKind } from '../../model/topic-kinds.ts';
-import { type ChangePlan, type DecisionContext, newPartitions } from '../change-plan.ts';
+import { type ChangePlan, type DecisionContext, newPartitions, pinNew } from '../change-plan.ts';
 import type { ControllerConfig } from '../controller-config.ts';
 import { type ConfigText, initialConfigs } from '../settings/config-changes.ts';
 import { checkOlderNodes } from '../settings/released-settings.ts';
@@ -95,7 +95,7 @@ export function createTopic(
   const place =
     replicaAssignments.length > 0
       ? placeByHand(image, topic, replicaAssignments, context.config)
-      : placeByRule(image, isOne ? { ...topic, partitionCount: 1 } : topic, context);
+      : placeByRule(plan, isOne ? { ...topic, partitionCount: 1 } : topic, context);
   if ('error' in place) return place;
   if ('error' in configs) return configs;
   const kind = ofQueue ?? keyedKind(configs.get('key.index'));
@@ -109,27 +109,30 @@ export function createTopic(
   const full = plan.checkCapacity(1 + place.partitionCount + all.size);
   if (full !== null) return full;
   const topicId = drawTopicId(random, image);
-  const placed = place.replicas();
+  const placed = place.replicas(all);
   const records: MetadataRecord[] = [{ type: 'topic', topicId, name }];
   records.push(...newPartitions(image, topicId, 0, placed));
   records.push(...settingRecords(image, topicId, kind, configs));
   const partitionCount = placed.length;
   const replicationFactor = placed[0]!.length;
-  return plan.add(records) ?? { name, topicId, partitionCount, replicationFactor };
+  const refused = plan.add(records);
+  if (refused === null && replicaAssignments.length > 0) pinNew(plan, topicId, 0);
+  return refused ?? { name, topicId, partitionCount, replicationFactor };
 }
 
 /** The partitions and replicas of a new topic. */
 interface Place {
   readonly partitionCount: number;
   /** The replicas of each partition. */
-  replicas(): readonly (readonly NodeId[])[];
+  replicas(configs: ReadonlyMap<string, string>): readonly (readonly NodeId[])[];
 }
 
 function placeByRule(
-  image: MetadataImage,
+  plan: ChangePlan,
   topic: NewTopic,
-  { config, random, voters }: DecisionContext,
+  { config, voters }: DecisionContext,
 ): Place | Refusal {
+  const { image } = plan;
   const partitionCount =
     topic.partitionCount === DEFAULT ? config.defaultPartitions : topic.partitionCount;
   const replicationFactor =
@@ -141,10 +144,10 @@ function placeByRule(
     checkReplicationFactor(topic.name, replicationFactor, image) ??
     checkPlaces(topic.name, replicationFactor, image, voters);
   if (refusal !== null) return refusal;
-  const counts = { partitionCount, replicationFactor };
+  const counts = { count: partitionCount, factor: replicationFactor };
   return {
     partitionCount,
-    replicas: () => placePartitions(image, voters, counts, () => random.uint32()),
+    replicas: (configs) => placePartitions(plan, voters, { configs }, counts),
   };
 }
 

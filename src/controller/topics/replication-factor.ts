@@ -1,59 +1,35 @@
-import { canReplicate, isActive, type MetadataImage } from '../../metadata/image.ts';
+import {
+  canReplicate,
+  isActive,
+  type MetadataImage,
+  type TopicImage,
+} from '../../metadata/image.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
+import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import { REPLICATION_LEVEL } from '../../model/features.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
-import { isCordoned } from '../brokers/cordon.ts';
+import type { ChangePlan } from '../change-plan.ts';
 import type { ControllerConfig } from '../controller-config.ts';
-import { type PlacementBroker, type PlacementRequest, placeReplicas } from './placement.ts';
+import { Places } from '../partitions/places.ts';
 
 /** Kafka's limit: its messages store the factor in 16 bits. */
 const MAX_REPLICATION_FACTOR = 32_767;
 
-/**
- * All nodes that can have replicas: registered brokers, and voters that have not registered yet.
- */
-export function knownPlaces(image: MetadataImage, voters: readonly NodeId[]): PlacementBroker[] {
-  const unregistered = voters.filter((nodeId) => !image.brokers.has(nodeId));
-  return [...image.brokers.values(), ...unregistered.map((nodeId) => ({ nodeId, rack: '' }))];
-}
+/** The nodes that can have replicas: registered brokers, and voters that have not registered yet. */
+export const countPlaces = ({ brokers }: MetadataImage, voters: readonly NodeId[]): number =>
+  brokers.size + voters.filter((nodeId) => !brokers.has(nodeId)).length;
 
-/**
- * Chooses the replicas of new partitions among the brokers in service that are not cordoned. If
- * there are too few, each partition gets all of them, then cordoned ones, and then nodes that will
- * copy the records when they start.
- *
- * @param startOf the index of the broker that leads the first partition, in order of node ids
- */
+/** Chooses the replicas of `count` more partitions of a topic, which may be new. */
 export function placePartitions(
-  image: MetadataImage,
+  plan: ChangePlan,
   voters: readonly NodeId[],
-  {
-    partitionCount,
-    replicationFactor,
-  }: Pick<PlacementRequest, 'partitionCount' | 'replicationFactor'>,
-  startOf: (brokers: readonly PlacementBroker[]) => number,
+  topic: TopicImage | Pick<TopicImage, 'configs'>,
+  { count, factor }: { readonly count: number; readonly factor: number },
 ): NodeId[][] {
-  const active = [...image.brokers.values()]
-    .filter(isActive)
-    .toSorted((a, b) => a.nodeId - b.nodeId);
-  const place = (brokers: readonly PlacementBroker[], factor: number) => {
-    const start = Math.max(0, startOf(brokers));
-    return placeReplicas({ brokers, partitionCount, replicationFactor: factor, start });
-  };
-  const open = active.filter(({ nodeId }) => !isCordoned(image, nodeId));
-  const cordoned = active.filter((broker) => !open.includes(broker));
-  const absent = knownPlaces(image, voters)
-    .filter((place) => !active.some(({ nodeId }) => nodeId === place.nodeId))
-    .toSorted((a, b) => a.nodeId - b.nodeId);
-  let placed: NodeId[][] = Array.from({ length: partitionCount }, () => []);
-  for (const brokers of [open, cordoned, absent]) {
-    const factor = Math.min(brokers.length, replicationFactor - placed[0]!.length);
-    if (factor === 0) continue;
-    const more = place(brokers, factor);
-    placed = placed.map((replicas, at) => replicas.concat(more[at]!));
-  }
-  return placed;
+  const running = minInSyncOf(plan.image, topic, { replicas: Array(factor), adding: [] });
+  const known = 'partitions' in topic ? topic : undefined;
+  return new Places(plan).forNew({ count, factor, running }, voters, known);
 }
 
 /**
@@ -66,7 +42,7 @@ export function defaultReplicationFactor(
   voters: readonly NodeId[],
 ): number {
   if (!canReplicate(image)) return 1;
-  return Math.max(1, Math.min(wanted, knownPlaces(image, voters).length));
+  return Math.max(1, Math.min(wanted, countPlaces(image, voters)));
 }
 
 export function checkReplicationFactor(
@@ -91,7 +67,7 @@ export function checkPlaces(
   image: MetadataImage,
   voters: readonly NodeId[],
 ): Refusal | null {
-  const known = knownPlaces(image, voters).length;
+  const known = countPlaces(image, voters);
   const isAnyActive = [...image.brokers.values()].some(isActive);
   if (isAnyActive && known >= factor) return null;
   const replicas = factor === 1 ? 'a replica' : `${factor} replicas`;

@@ -19,7 +19,7 @@ import type { ChangePlan, DecisionContext } from '../change-plan.ts';
 import { recognizeKind } from './assign-kinds.ts';
 import { alterTopicConfigs, createPartitions } from './change-topics.ts';
 import { checkNewName } from './create-topics.ts';
-import { knownPlaces } from './replication-factor.ts';
+import { countPlaces } from './replication-factor.ts';
 import { closedTopicOf, createClosedTopic, raiseRestoreEpoch } from './restore.ts';
 
 const MAX_TEXT_LENGTH = 256;
@@ -86,7 +86,7 @@ function takeStep(plan: ChangePlan, step: StandbyStep, context: DecisionContext)
     throw invalid(`the name ${wanted.name} belongs to the brokers`);
   if (step.topicId === '' && wanted !== undefined) {
     // A follower often starts with the nodes, so voters count before they have registered.
-    const nodeCount = knownPlaces(plan.image, context.voters).length;
+    const nodeCount = countPlaces(plan.image, context.voters);
     const replicationFactor = Math.min(wanted.replicationFactor, nodeCount);
     createClosedTopic(plan, { ...wanted, replicationFactor }, context);
     return;

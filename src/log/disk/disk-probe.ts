@@ -1,5 +1,5 @@
 import { type Clock, type File, FileError, type FileSystem } from '../../env/ports.ts';
-import type { DiskReport } from '../../model/disk-report.ts';
+import { type DiskReport, diskSizeOf } from '../../model/disk-report.ts';
 import { PROBE_FILE } from '../format/file-names.ts';
 import type { LogReporter } from '../log-reporter.ts';
 import type { DiskSpace } from './disk-space.ts';
@@ -14,7 +14,7 @@ export interface DiskProbeDependencies {
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly reporter: Pick<LogReporter, 'warn'>;
-  readonly space: Pick<DiskSpace, 'refresh' | 'isShort' | 'missingBytes'>;
+  readonly space: Pick<DiskSpace, 'refresh' | 'isShort' | 'missingBytes' | 'lastSeen'>;
 }
 
 /**
@@ -61,7 +61,12 @@ export class DiskProbe {
     }
     if (this.#samplesMs.length === 0) return undefined;
     const latencyMs = Math.round(this.latencyMs);
-    return { latencyMs, isFull: space.isShort, hasSpace: space.missingBytes === 0 };
+    return {
+      latencyMs,
+      isFull: space.isShort,
+      hasSpace: space.missingBytes === 0,
+      ...diskSizeOf(space.lastSeen),
+    };
   }
 
   async close(): Promise<void> {

@@ -68,6 +68,8 @@ export interface BootstrapDeps {
    * A node that is in this cluster, or joins it, has announced its address (`Peers.learnAddress`).
    */
   heardOf(member: Member, address: string): void;
+  /** The free space on this node's disk. */
+  freeBytes?(): Promise<number>;
 }
 
 /** A node that belongs to a cluster. */
@@ -79,6 +81,8 @@ export interface FormedOwner {
    * asks again.
    */
   onJoin(member: Member, address: string): Promise<void>;
+  /** An empty node that may belong to this cluster has introduced itself. */
+  onEmptyNode?(member: Member, freeBytes: number): void;
 }
 
 /** With `let-in`, the leader has added this node, and that is committed. */
@@ -93,6 +97,7 @@ export class Bootstrap {
   readonly #deps: BootstrapDeps;
   readonly #closing = new AbortController();
   #seen: readonly Member[] = [];
+  #freeBytes = 0;
   /** The node is empty and asks the listed voters. */
   #isAsking = false;
   #owner: (Pick<FormedOwner, 'formed'> & Partial<FormedOwner>) | undefined;
@@ -191,8 +196,16 @@ export class Bootstrap {
 
   /** Asks all voters at once. If the decision is to join, also asks the leader to add this node. */
   async #round(): Promise<RoundOutcome> {
+    this.#freeBytes = (await this.#deps.freeBytes?.()) ?? 0;
     const responses = await this.#askAll();
     const decision = decide(this.#introduction(), responses);
+    // The leader may replace the old data directory. It must hear of this one, even if it is not listed.
+    if (
+      decision.kind === 'refuse' &&
+      decision.leader?.address &&
+      !responses.has(decision.leader.id)
+    )
+      await this.#ask(decision.leader.address, false);
     const after = decision.kind === 'join' ? await this.#join(decision.cluster) : decision;
     this.#logTrouble(after);
     return after;
@@ -320,8 +333,15 @@ export class Bootstrap {
     const isVoter = this.#options.voters.has(from.id);
     if (isVoter && !this.#seen.some((seen) => sameMember(seen, from))) this.#wake();
     this.#learnAddress(request);
+    this.#noticeEmpty(request.introduction);
     const refusal = request.wantsToJoin ? await this.#letIn(request.introduction) : '';
     return { introduction: this.#introduction(), refusal };
+  }
+
+  #noticeEmpty({ self, formed, clusterId, address, freeBytes }: Introduction): void {
+    const mayBeOurs = clusterId === '' || clusterId === this.#owner?.formed().clusterId;
+    if (formed === undefined && address !== '' && mayBeOurs)
+      this.#owner?.onEmptyNode?.(self, freeBytes);
   }
 
   #learnAddress({ introduction, wantsToJoin }: IntroduceRequest): void {
@@ -377,6 +397,7 @@ export class Bootstrap {
       clusterId,
       address,
       processId,
+      freeBytes: this.#isAsking ? this.#freeBytes : 0,
       seen: this.#seen,
       voters: [...voters].map(([id, at]) => ({ id, address: at })),
       formed: this.#owner?.formed(),

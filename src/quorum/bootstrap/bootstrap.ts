@@ -47,14 +47,16 @@ export interface Introduction {
   readonly formed: FormedCluster | undefined;
   /** A random id of its process; empty if the node does not send one. */
   readonly processId: string;
+  /** The free space on the disk of an empty node; 0 if it is not known. */
+  readonly freeBytes: number;
 }
 
 /** The result of one round of asking the listed voters. */
 export type BootstrapDecision =
   /** Nothing is wrong, and the node asks again. */
   | { readonly kind: 'wait'; readonly reason: string }
-  /** The node cannot go on until an operator intervenes. */
-  | { readonly kind: 'refuse'; readonly reason: string }
+  /** The node cannot go on until an operator intervenes, or else the `leader`, if it is named. */
+  | { readonly kind: 'refuse'; readonly reason: string; readonly leader?: KnownLeader | undefined }
   /** This node forms the cluster. */
   | { readonly kind: 'form'; readonly clusterId: string | null; readonly initial: Configuration }
   /** The cluster is formed, with this node as a voter. */
@@ -163,9 +165,8 @@ function enter(own: Introduction, clusters: readonly FormedCluster[]): Bootstrap
   }
   const namesake = memberOf(current, self.id);
   if (namesake !== undefined && !sameMember(namesake, self)) {
-    return refuse(
-      `node ${self.id} of cluster ${clusterId} has data directory ${namesake.directoryId}, this one is ${self.directoryId}: it is empty or another disk; ${lostDisk(self.id)}; an additional node needs a node id of its own, and an empty folder`,
-    );
+    const reason = `node ${self.id} of cluster ${clusterId} has data directory ${namesake.directoryId}, this one is ${self.directoryId}: it is empty or another disk; ${lostDisk(self.id)}; an additional node needs a node id of its own, and an empty folder`;
+    return { kind: 'refuse', reason, leader: cluster.leader };
   }
   return { kind: 'join', cluster };
 }

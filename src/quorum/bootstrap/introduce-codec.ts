@@ -4,6 +4,7 @@ import type { MessageCodec, Method } from '../../rpc/method.ts';
 import {
   bool,
   int32,
+  int64,
   MessageTable,
   message,
   optional,
@@ -52,6 +53,7 @@ const introductionTable = new MessageTable<Introduction>({
   seen: repeated(5, memberTable),
   formed: optional(6, formedTable),
   processId: text(7, MAX_PROCESS_ID_BYTES, 'a process id'),
+  freeBytes: int64(8),
 });
 
 /** The unary method of `varve.internal.v1.RaftService`. */

@@ -6,6 +6,7 @@ import {
   deadLetterPeerMethods,
   erasurePeerMethods,
   queuePeerMethods,
+  repairPeerMethods,
   replicaSnapshotPeerMethods,
   schedulePeerMethods,
   servePeers,
@@ -14,10 +15,14 @@ import {
 import type { ControllerApi, ControllerNode } from '../../controller/api/controller-api.ts';
 import { serveController } from '../../controller/api/controller-service.ts';
 import { forwardingController } from '../../controller/api/forwarding-controller.ts';
+import { hasOtherDirectory } from '../../controller/brokers/register-broker.ts';
 import type { Controller } from '../../controller/controller.ts';
+import type { Observer } from '../../controller/repair/observer.ts';
 import type { Env } from '../../env/ports.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { RegisterBrokerRecord } from '../../metadata/metadata-records.ts';
+import { canRepair } from '../../metadata/repair.ts';
+import { diskSizeOf } from '../../model/disk-report.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
 import type { FormedCluster, KnownLeader } from '../../quorum/bootstrap/bootstrap.ts';
@@ -173,6 +178,8 @@ export class PeerServer {
           await data.nameCluster(beginning.clusterId);
         },
         heardOf: (member, address) => this.#peers.learnAddress(member, address),
+        freeBytes: async () =>
+          diskSizeOf(await deps.env.files.space(data.path).catch(() => ({}))).freeBytes ?? 0,
       },
     );
   }
@@ -227,6 +234,7 @@ export class PeerServer {
     servePeers(table, erasurePeerMethods, () => broker()?.services.erasures.service);
     servePeers(table, schedulePeerMethods, () => broker()?.services.schedules.service);
     servePeers(table, transactionPeerMethods, () => broker()?.services.transactions.service);
+    servePeers(table, repairPeerMethods, () => broker()?.services.reports.at(this.#self.id));
     serveRelay(table, this.#deps.grpcHandlers);
     serveCarriers(table, {
       timers: env.timers,
@@ -289,7 +297,7 @@ export class PeerServer {
   }
 
   /** Takes part in the quorum, whose log `replica` follows. */
-  takePart(controller: Controller): void {
+  takePart(controller: Controller, observer: Observer): void {
     const { quorum, identity } = this.#data;
     const { replica } = controller;
     this.#controller = controller;
@@ -314,8 +322,15 @@ export class PeerServer {
     this.#electSoon(quorum);
     this.#bootstrap.serve({
       formed: () => this.#formed(quorum.status.configuration, quorum.status.leader),
-      onJoin: (member) => letIn(quorum, member),
+      onJoin: (member) => letIn(quorum, replica.image, member),
+      onEmptyNode: ({ id: nodeId, directoryId }, freeBytes) =>
+        observer.noteApplicant({ nodeId, directoryId, freeBytes }),
     });
+  }
+
+  /** The data directory of the node at a peer address; undefined if none answers. */
+  async directoryAt(address: string): Promise<string | undefined> {
+    return (await this.#bootstrap.identify(address))?.self.directoryId;
   }
 
   /** Stops looking and waiting for a cluster. */
@@ -393,10 +408,19 @@ export class PeerServer {
 }
 
 /** Adds a node as a learner, which receives the log and does not vote. */
-async function letIn(quorum: MetadataQuorum, member: Member): Promise<void> {
+async function letIn(quorum: MetadataQuorum, image: MetadataImage, member: Member): Promise<void> {
   const { configuration } = quorum.status;
   if (isMember(configuration, member)) return;
   const namesake = memberOf(configuration, member.id);
+  // It could not register. While it stays empty, the controller may replace the old data directory.
+  if (
+    namesake === undefined &&
+    canRepair(image) &&
+    hasOtherDirectory(image, member.id, member.directoryId)
+  ) {
+    const detail = `broker ${member.id} has partitions in another data directory: ${lostDisk(member.id)}`;
+    throw new ApiError(Errors.INVALID_REQUEST, detail);
+  }
   if (namesake !== undefined) {
     if (isVoter(configuration, namesake)) {
       const detail = `node ${member.id} is a voter with data directory ${namesake.directoryId}, this one is ${member.directoryId}: ${lostDisk(member.id)}`;

@@ -1,9 +1,11 @@
 import type { Command } from 'commander';
+import { orNothing } from '../../../client/admin/briefly.ts';
 import { describesAll } from '../../../client/admin/describes-all.ts';
 import {
-  isMoving,
+  isMovingOnRequest,
   type ListedPartition,
   listPartitions,
+  targetIdsOf,
 } from '../../../client/admin/partitions.ts';
 import type { Admin, RebalancePlan } from '../../../client/main.ts';
 import { counted, sizeText } from '../../../model/quantities.ts';
@@ -24,6 +26,7 @@ import { pauseForCtrlC } from '../../warnings/warn-of-impact.ts';
 
 /** `--json` has all. */
 const MAX_SHOWN_MOVES = 100;
+const REPAIR_KEY = 'cluster.repair';
 
 export function addRebalance(noun: Command, context: CommandContext): void {
   const rebalance = noun
@@ -36,7 +39,7 @@ export function addRebalance(noun: Command, context: CommandContext): void {
     )
     .option('--no-wait', 'end when the moves have begun')
     .option('--yes', 'do not wait for Ctrl-C after the plan')
-    .option('--cancel', 'take back all moves that are not finished');
+    .option('--cancel', 'take back all moves that are not finished, and end automatic balancing');
   // The controller carries out the moves, also if this command ends.
   addAdminOptions(rebalance).action(async (options) => {
     const { rate, dryRun = false, wait, json } = options;
@@ -55,7 +58,9 @@ export function addRebalance(noun: Command, context: CommandContext): void {
       await setRate(true);
       if (!(await describesAll(admin, 'topic', { signal })))
         errors.tell('note: the plan leaves out topics that you may not describe\n');
-      const begun = dryRun ? [] : (await listPartitions(admin, { signal })).filter(isMoving);
+      const begun = dryRun
+        ? []
+        : (await listPartitions(admin, { signal })).filter(isMovingOnRequest);
       if (begun.length > 0) {
         await setRate(false);
         if (wait) await follow(admin, begun.map(moveOf), context);
@@ -87,7 +92,7 @@ async function electOrNote(admin: Admin, { errors, signal }: CommandContext): Pr
 
 const moveOf = (partition: ListedPartition): Move => ({
   ...partition,
-  replicaIds: partition.replicaIds.filter((id) => !partition.removingIds.includes(id)),
+  replicaIds: targetIdsOf(partition),
 });
 
 async function follow(
@@ -127,6 +132,12 @@ function planText(plan: RebalancePlan): string {
 }
 
 async function cancel(admin: Admin, { errors, signal }: CommandContext): Promise<CommandResult> {
+  // First, or the controller would begin its moves again.
+  const { entries = [] } = (await orNothing(admin.describeBrokerConfigs({ signal }))) ?? {};
+  if (entries.some(({ name, value }) => name === REPAIR_KEY && value === 'balance')) {
+    await admin.alterBrokerConfigs({ set: { [REPAIR_KEY]: 'restore' } }, { signal });
+    errors.tell(`note: ${REPAIR_KEY} was balance, and is restore now\n`);
+  }
   const cancelled = await admin.cancelMoves({ signal });
   throwIfAnyFailed(cancelled, errors);
   return {

@@ -92,6 +92,12 @@ export interface ClusterConfirmation {
   readonly nodeId: number;
   readonly current: boolean;
   readonly cordonedIds: readonly number[];
+  readonly machines: readonly BrokerMachine[];
+}
+
+export interface BrokerMachine {
+  readonly nodeId: number;
+  readonly machine: string;
 }
 
 export interface DescribeBrokerRequest {
@@ -223,6 +229,8 @@ export interface PartitionDescription {
   readonly removingIds: readonly number[];
   readonly offlineIds: readonly number[];
   readonly minInSync: number;
+  readonly isPinned?: boolean | undefined;
+  readonly isMovingAutomatically?: boolean | undefined;
 }
 
 export interface CreateTopicsRequest {
@@ -575,6 +583,7 @@ export interface ReassignPartitionsRequest {
   readonly topics: readonly ReplicationFactor[];
   readonly drainedIds: readonly number[];
   readonly validateOnly: boolean;
+  readonly isPlanned?: boolean | undefined;
 }
 
 export interface Reassignment {
@@ -626,6 +635,7 @@ export interface ReplicaProgress {
 export interface ElectLeadersRequest {
   readonly partitions: readonly PartitionName[];
   readonly unclean: boolean;
+  readonly withoutWitness?: boolean | undefined;
 }
 
 export interface PartitionName {

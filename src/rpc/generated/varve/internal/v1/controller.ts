@@ -185,6 +185,7 @@ export interface RegisterBrokerRequest {
   readonly isFenced?: boolean | undefined;
   readonly previousBrokerEpoch: number;
   readonly lossyTopics: readonly string[];
+  readonly machine?: string | undefined;
 }
 
 export interface BrokerListener {
@@ -210,12 +211,15 @@ export interface HeartbeatRequest {
   readonly lastEventId?: number | undefined;
   readonly pauseMs?: number | undefined;
   readonly disk?: DiskReport | undefined;
+  readonly conflicts: readonly DamagedPartition[];
 }
 
 export interface DiskReport {
   readonly latencyMs: number;
   readonly isFull: boolean;
   readonly hasSpace: boolean;
+  readonly totalBytes?: number | undefined;
+  readonly freeBytes?: number | undefined;
 }
 
 export interface DamagedPartition {
@@ -278,6 +282,7 @@ export interface ElectLeadersRequest {
   readonly partitions: readonly PartitionName[];
   readonly unclean: boolean;
   readonly rankings: readonly ElectLeadersRequest_Ranking[];
+  readonly withoutWitness?: boolean | undefined;
 }
 
 export interface ElectLeadersRequest_Ranking {

@@ -1,0 +1,52 @@
+import {
+  isActive,
+  type MetadataImage,
+  type PartitionImage,
+  topicByName,
+} from '../../metadata/image.ts';
+import { holdRecords } from '../../metadata/repair.ts';
+import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
+import type { ChangePlan } from '../change-plan.ts';
+import { changePartition } from './partition-changes.ts';
+
+/** The replicas out of service with which an elected leader would compare its log. */
+export const absentWitnesses = (
+  { brokers }: MetadataImage,
+  { leader, isr, eligible }: PartitionImage,
+): NodeId[] =>
+  leader === null ? [] : [...isr, ...eligible].filter((node) => !isActive(brokers.get(node)));
+
+/**
+ * Lets a leader that has returned from a crash go on with the replicas that are there. That is no
+ * unclean election: a witness that returns keeps what it knows to be acknowledged, and the partition
+ * is held until then.
+ *
+ * @param waitingEpoch the partition epoch in which the leader has said that it waits
+ */
+export function giveUpWitnesses(
+  plan: ChangePlan,
+  name: TopicPartition,
+  waitingEpoch: number | undefined,
+): Refusal | null {
+  const { image } = plan;
+  const topic = topicByName(image, name.topic)!;
+  const partition = topic.partitions[name.partition]!;
+  const shown = partitionName(name);
+  if (partition.leader === null) {
+    const detail = `${shown} has no leader that waits for a witness; "varve cluster health" says what helps`;
+    return refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
+  }
+  if (waitingEpoch === undefined) return refuse('ELECTION_NOT_NEEDED', `${shown} does not wait`);
+  const absent = absentWitnesses(image, partition);
+  if (waitingEpoch !== partition.partitionEpoch || absent.length === 0) {
+    const detail = `${shown} waits, but for no witness that is out of service; it needs half of its replicas, so start another of the nodes ${partition.replicas.join(', ')}, or use --unclean`;
+    return refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
+  }
+  const isr = partition.isr.filter((node) => !absent.includes(node));
+  const wanted = { isr, leader: partition.leader, lost: new Set(absent) };
+  const refusal = plan.add([changePartition(image, topic, name.partition, wanted)!]);
+  if (refusal === null)
+    plan.addWithoutLimit(holdRecords(plan.image, topic.topicId, name.partition, absent));
+  return refusal;
+}

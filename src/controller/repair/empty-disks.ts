@@ -1,0 +1,70 @@
+import { type BrokerImage, isActive } from '../../metadata/image.ts';
+import type { NodeId, TopicPartition } from '../../model/ids.ts';
+import { sizeText, spanText } from '../../model/quantities.ts';
+import { type Applicant, type Need, type Situation, servedBytes } from './situation.ts';
+
+/** For each id under which an empty node waits: its replacement, or what stands in the way. */
+export const emptyDiskNeeds = (situation: Situation): Need[] =>
+  [...Map.groupBy(situation.applicants, ({ nodeId }) => nodeId)].map(([nodeId, applicants]) => ({
+    nodeIds: [nodeId],
+    ...needOf(situation, nodeId, applicants),
+  }));
+
+function needOf(situation: Situation, id: NodeId, [applicant, twin]: readonly Applicant[]): Need {
+  const broker = situation.image.brokers.get(id);
+  const waits = `node ${id} waits with an empty data directory`;
+  const byHand = `start it with its data directory; if that is lost, run "varve broker replace ${id}"`;
+  if (twin !== undefined || (broker !== undefined && broker.state !== 'fenced'))
+    return {
+      cause: `${waits}, and another process has the same id`,
+      nextStep: 'stop one of them, or give it a node id of its own',
+    };
+  if (broker === undefined)
+    return {
+      cause: `${waits}, and the metadata quorum has a member with that id`,
+      nextStep: `if its old data directory is lost, run "varve quorum remove-voter ${id}"`,
+    };
+  const step = { kind: 'replace', applicant: applicant! } as const;
+  // The controller has changed within a replacement, or a command has failed within one.
+  if (broker.lostAs !== undefined) return { cause: waits, nextStep: byHand, step };
+  const { unserved, bytes, hasThinOnes } = replicasOf(situation, broker);
+  if (unserved.length > 0)
+    return {
+      cause: `${waits}, and no other node serves these, so its old one may have the only records`,
+      nextStep: `start it with its data directory; if that is lost, first do what health advises for those partitions`,
+      partitions: unserved,
+    };
+  const { freeBytes, directoryId } = applicant!;
+  if (freeBytes > 0 && bytes > freeBytes)
+    return {
+      cause: `${waits} that has ${sizeText(freeBytes)} free, and its replicas take ${sizeText(bytes)}`,
+      nextStep: `mount its volume, or give it a larger disk; or move its replicas away with "varve broker drain ${id}"`,
+    };
+  const isInPlace = (situation.evidence?.directories.get(id) ?? directoryId) === directoryId;
+  if ((isInPlace && !hasThinOnes) || situation.standings.get(id) === 'gone')
+    return { cause: waits, nextStep: byHand, step };
+  const doubt = isInPlace
+    ? 'some of its partitions have only one other copy in sync'
+    : `it is not at ${broker.peerAddress}, where the node was`;
+  const later =
+    situation.repairMode === 'off'
+      ? ''
+      : `, so it refills only when it has been away for ${spanText(situation.repairDelayMs)}`;
+  return { cause: `${waits}; ${doubt}${later}`, nextStep: byHand };
+}
+
+function replicasOf(situation: Situation, { nodeId }: BrokerImage) {
+  const { topics, brokers } = situation.image;
+  const unserved: TopicPartition[] = [];
+  let [bytes, hasThinOnes] = [0, false];
+  for (const topic of topics.values()) {
+    for (const [index, { replicas, isr }] of topic.partitions.entries()) {
+      if (!replicas.includes(nodeId)) continue;
+      const served = servedBytes(situation, topic, index);
+      if (served === undefined) unserved.push({ topic: topic.name, partition: index });
+      bytes += served ?? 0;
+      hasThinOnes ||= isr.filter((node) => isActive(brokers.get(node))).length < 2;
+    }
+  }
+  return { unserved, bytes, hasThinOnes };
+}

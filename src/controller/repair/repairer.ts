@@ -1,0 +1,202 @@
+import { withTimeout } from '../../env/abortable.ts';
+import { inSlices } from '../../env/in-slices.ts';
+import { PeriodicTask, type PeriodicTaskDeps } from '../../env/periodic-task.ts';
+import type { Clock } from '../../env/ports.ts';
+import { isActive, type MetadataImage } from '../../metadata/image.ts';
+import { ApiError } from '../../model/errors.ts';
+import type { NodeId } from '../../model/ids.ts';
+import type { ReportReplicasResponse } from '../../rpc/generated/varve/internal/v1/repair.ts';
+import type { Controller } from '../controller.ts';
+import type { QuorumAdmin } from '../quorum-admin.ts';
+import { needsOf } from './needs.ts';
+import type { Observer } from './observer.ts';
+import type { RepairConfig } from './repair-config.ts';
+import { type Evidence, type Need, Report, type Situation } from './situation.ts';
+import { takeStep } from './take-step.ts';
+import { type Finding, weaknessesOf } from './weaknesses.ts';
+
+const MAX_TICK_MS = 1_000;
+/** A step that the evidence or the controller has refused is tried again after so many ticks. */
+const RETRY_TICKS = 10;
+/** After a look that has found nothing to do, the next waits this many times as long as it took. */
+const IDLE_FACTOR = 20;
+/** Health gets the last findings if new ones take longer. */
+const FINDINGS_MS = 1_000;
+/** A change of a disk's use counts from this share on. */
+const DISK_STEP = 0.02;
+
+export interface RepairerDeps extends PeriodicTaskDeps {
+  readonly clock: Clock;
+  readonly controller: Controller;
+  readonly quorum: QuorumAdmin;
+  readonly observer: Observer;
+  /** Rejects with `ApiError`. */
+  report(nodeId: NodeId, position: number): Promise<ReportReplicasResponse>;
+  /** The data directory of the node at a peer address; undefined if none answers. */
+  directoryAt(address: string): Promise<string | undefined>;
+}
+
+/** Repairs the cluster while this node is the active controller, and tells health about it. */
+export class Repairer {
+  readonly #deps: RepairerDeps;
+  readonly #needs = new Latest((situation) => inSlices(needsOf(situation), this.#deps));
+  readonly #weaknesses = new Latest((situation) => inSlices(weaknessesOf(situation), this.#deps));
+  readonly #tickMs: number;
+  #task: PeriodicTask | undefined;
+  #restUntilMs = Number.NEGATIVE_INFINITY;
+  /** What the last look with evidence has found, if that has not led to a step. */
+  #refused: { readonly key: Key; readonly needs: readonly Need[]; ticksLeft: number } | undefined;
+  #isRelieving = false;
+  #findings: readonly Finding[] = [];
+
+  constructor({ repairDelayMs }: RepairConfig, deps: RepairerDeps) {
+    this.#deps = deps;
+    this.#tickMs = Math.min(MAX_TICK_MS, Math.ceil(repairDelayMs / 30));
+    const options = {
+      name: 'repair the cluster',
+      intervalMs: this.#tickMs,
+      run: () => this.#tick(),
+    };
+    deps.controller.replica.whenActive((isLeading) => {
+      this.#task?.stop();
+      this.#task = isLeading ? new PeriodicTask(deps, options).start() : undefined;
+      [this.#refused, this.#findings] = [undefined, []];
+    });
+  }
+
+  /** Empty unless this node is the active controller. */
+  async findings(): Promise<readonly Finding[]> {
+    if (this.#task === undefined) return [];
+    const situation = this.#situation();
+    const find = async (): Promise<void> => {
+      const assumed = await this.#needs.of(situation);
+      const needs = hasStep(assumed) ? (this.#refused?.needs ?? assumed) : assumed;
+      const weaknesses = await this.#weaknesses.of(situation);
+      this.#findings = [...needs.map((need) => findingOf(need, situation)), ...weaknesses];
+    };
+    await withTimeout(FINDINGS_MS, this.#deps.timers, find, undefined);
+    return this.#findings;
+  }
+
+  #situation(image: MetadataImage = this.#deps.controller.image): Situation {
+    const { observer, quorum } = this.#deps;
+    return observer.situation(image, quorum.here.members);
+  }
+
+  async #tick(): Promise<void> {
+    const { clock, observer } = this.#deps;
+    const [task, beganMs] = [this.#task, clock.monotonicMs()];
+    if (this.#isRelieving) observer.noteRelief();
+    const situation = this.#situation();
+    if (situation.repairMode === 'off') this.#refused = undefined;
+    const isResting = beganMs < this.#restUntilMs && situation.applicants.length === 0;
+    if (situation.repairMode === 'off' || isResting) return;
+    const key = keyOf(situation);
+    if (this.#refused && isSameKey(key, this.#refused.key) && --this.#refused.ticksLeft > 0) return;
+    const assumed = await this.#needs.of(situation);
+    this.#isRelieving &&= assumed.some(({ isUnderWay }) => isUnderWay);
+    if (!hasStep(assumed)) {
+      const nowMs = clock.monotonicMs();
+      this.#restUntilMs = nowMs + IDLE_FACTOR * (nowMs - beganMs);
+      this.#refused = undefined;
+      return;
+    }
+    const evidence = await this.#gather(situation);
+    const needs = await inSlices(needsOf({ ...situation, evidence }), this.#deps);
+    // A new term has new clocks.
+    if (this.#task !== task) return;
+    const left = await this.#takeFirst(needs, evidence);
+    this.#refused = left && { key, needs: left, ticksLeft: RETRY_TICKS };
+  }
+
+  /** Takes the first step that is not refused. Otherwise returns the needs, with the refusals. */
+  async #takeFirst(needs: readonly Need[], evidence: Evidence): Promise<Need[] | undefined> {
+    const situationIn = (image: MetadataImage) => ({ ...this.#situation(image), evidence });
+    const left: Need[] = [];
+    for (const { step, ...need } of needs) {
+      try {
+        if (step === undefined) left.push(need);
+        else {
+          await takeStep(step, need.cause, { ...this.#deps, situationIn });
+          this.#isRelieving ||= step.kind === 'relieve';
+          return undefined;
+        }
+      } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        left.push({ ...need, cause: `${need.cause}, but that has failed: ${error.message}` });
+      }
+    }
+    return left;
+  }
+
+  async #gather({ image, applicants }: Situation): Promise<Evidence> {
+    const reports = new Map<NodeId, Report>();
+    const directories = new Map<NodeId, string>();
+    const askBroker = async (nodeId: NodeId): Promise<void> => {
+      try {
+        reports.set(nodeId, new Report(await this.#deps.report(nodeId, image.position)));
+      } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+      }
+    };
+    const findApplicant = async (nodeId: NodeId): Promise<void> => {
+      const address = image.brokers.get(nodeId)?.peerAddress;
+      directories.set(nodeId, (address && (await this.#deps.directoryAt(address))) ?? '');
+    };
+    await Promise.all([
+      ...[...image.brokers.values()].filter(isActive).map(({ nodeId }) => askBroker(nodeId)),
+      ...applicants.map(({ nodeId }) => findApplicant(nodeId)),
+    ]);
+    return { reports, directories };
+  }
+}
+
+const hasStep = (needs: readonly Need[]): boolean => needs.some(({ step }) => step !== undefined);
+
+function findingOf({ step, isUnderWay, ...need }: Need, { repairMode }: Situation): Finding {
+  if (isUnderWay) return { kind: 'repair-running', ...need };
+  if (step === undefined || repairMode === 'off') return { kind: 'repair-needed', ...need };
+  return { kind: 'repair-running', ...need, nextStep: 'the controller is taking care of that' };
+}
+
+/** Equal for situations that lead to the same decisions. Its parts are compared by identity. */
+type Key = readonly unknown[];
+
+function keyOf({ image, standings, members, applicants, disks, ...rest }: Situation): Key {
+  const uses = [...disks].map(([id, { freeBytes = 0, totalBytes = 1 }]) => [
+    id,
+    Math.floor(freeBytes / totalBytes / DISK_STEP),
+  ]);
+  const fields = ['nodeId', 'directoryId', 'role', 'isHeardOf'];
+  const { topics, brokers, brokerConfigs, degradedBrokers, repair } = image;
+  const texts = [
+    JSON.stringify([[...standings], uses, rest]),
+    JSON.stringify([members, applicants], fields),
+  ];
+  return [topics, brokers, brokerConfigs, degradedBrokers, repair, ...texts];
+}
+
+const isSameKey = (a: Key, b: Key): boolean => a.every((part, at) => part === b[at]);
+
+/** Keeps the result for the last situation, so that a cluster at rest costs nothing. One run at a time. */
+class Latest<Result> {
+  readonly #work: (situation: Situation) => Promise<Result>;
+  #last: { readonly key: Key; readonly result: Promise<Result> } | undefined;
+  #isBusy = false;
+
+  constructor(work: (situation: Situation) => Promise<Result>) {
+    this.#work = work;
+  }
+
+  /** While a run for an older situation is under way, it gives that one's result. */
+  of(situation: Situation): Promise<Result> {
+    const key = keyOf(situation);
+    if (this.#last && (this.#isBusy || isSameKey(key, this.#last.key))) return this.#last.result;
+    this.#isBusy = true;
+    const result = this.#work(situation).finally(() => {
+      this.#isBusy = false;
+    });
+    this.#last = { key, result };
+    return result;
+  }
+}

@@ -1,0 +1,75 @@
+import type { NodeId } from '../../model/ids.ts';
+import { overlap } from '../../placement/rule.ts';
+import type { QuorumMember } from '../api/quorum-api.ts';
+import { brokersOf, isFit, type Need, type Situation, type Step } from './situation.ts';
+
+/**
+ * Passes the vote of a node that is gone to an observer. The debt is recorded first, so that a new
+ * controller goes on with it. Then the voter is removed, and then its heir is promoted: the other
+ * order would raise the majority while a voter is dead. The number of voters is never chosen here.
+ */
+export function voteNeeds(situation: Situation): Need[] {
+  const { image, members, standings } = situation;
+  const owed = image.repair?.owedVote;
+  if (owed !== undefined) return [payOff(situation, owed.fromId, owed.heirId)];
+  // The vote of a data directory that was given up goes to its replacement.
+  const gone = members.filter(
+    ({ nodeId, role, isHeardOf }) =>
+      role === 'voter' &&
+      !isHeardOf &&
+      standings.get(nodeId) === 'gone' &&
+      image.brokers.get(nodeId)?.lostAs === undefined,
+  );
+  return gone.map(({ nodeId }) => withHeir(situation, nodeId, heirsOf(situation, nodeId)));
+}
+
+function payOff(situation: Situation, fromId: NodeId, heirId: NodeId): Need {
+  const voterOf = (id: NodeId): QuorumMember | undefined =>
+    situation.members.find(({ nodeId, role }) => nodeId === id && role === 'voter');
+  const from = voterOf(fromId);
+  if (from ? from.isHeardOf : voterOf(heirId))
+    return passing(fromId, heirId, { kind: 'settle-vote' });
+  const heirs = heirsOf(situation, fromId);
+  const heir = heirs.find(({ nodeId }) => nodeId === heirId);
+  if (heir === undefined) return withHeir(situation, fromId, heirs);
+  const step: Step = from
+    ? { kind: 'remove-voter', member: from }
+    : { kind: 'promote', member: heir };
+  return passing(fromId, heirId, step);
+}
+
+function withHeir(situation: Situation, fromId: NodeId, [heir]: readonly QuorumMember[]): Need {
+  if (heir !== undefined)
+    return passing(fromId, heir.nodeId, { kind: 'owe-vote', fromId, heirId: heir.nodeId });
+  const rack = situation.image.brokers.get(fromId)?.rack;
+  return {
+    cause: `voter ${fromId} is gone, and no observer in service can take its vote with the same spread`,
+    nextStep: `start it, or a new node ${rack ? `in rack ${rack}` : 'on another machine'}`,
+    nodeIds: [fromId],
+  };
+}
+
+const passing = (fromId: NodeId, heirId: NodeId, step: Step): Need => ({
+  cause: `voter ${fromId} has been gone, and node ${heirId} can take its vote`,
+  nextStep: `start it, or run "varve quorum remove-voter ${fromId}" and "varve quorum add-voter ${heirId}"`,
+  nodeIds: [fromId],
+  step,
+});
+
+/** The observers that keep the spread of the voters, the best first. */
+function heirsOf(situation: Situation, fromId: NodeId): QuorumMember[] {
+  const { members, image } = situation;
+  const layout = brokersOf(situation);
+  const others = members
+    .filter(({ nodeId, role }) => role === 'voter' && nodeId !== fromId)
+    .map(({ nodeId }) => layout.broker(nodeId));
+  const shared = (nodeId: NodeId): number => overlap(others, layout.broker(nodeId));
+  const canInherit = ({ nodeId, role, directoryId, isHeardOf }: QuorumMember): boolean => {
+    const broker = image.brokers.get(nodeId);
+    const isThere = isHeardOf && broker?.directoryId === directoryId && isFit(situation, broker);
+    return role !== 'voter' && isThere && shared(nodeId) <= shared(fromId);
+  };
+  return members
+    .filter(canInherit)
+    .sort((a, b) => shared(a.nodeId) - shared(b.nodeId) || a.nodeId - b.nodeId);
+}

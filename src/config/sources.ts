@@ -64,6 +64,7 @@ const otherVariables: ReadonlySet<string> = new Set([
   'VARVE_CONFIG',
   'VARVE_CREDENTIALS',
   'VARVE_DEBUG',
+  'VARVE_INSTANCE',
   'VARVE_LOAD_BALANCED',
   'VARVE_PASSWORD',
   'VARVE_TLS',

@@ -30,6 +30,10 @@ export async function unseenHeapLimit(): Promise<number> {
   return realBytes < seenBytes() ? heapBytes : Infinity;
 }
 
+/** Whether a cgroup gives the process less than the machine has. */
+export const hasMemoryLimit = async (): Promise<boolean> =>
+  (await processMemory()).realBytes < totalmem();
+
 const seenBytes = (): number => Math.min(totalmem(), process.constrainedMemory() || Infinity);
 
 /** Node.js reads only the process's own cgroup, but a pod or a systemd slice limits a parent. */

@@ -28,10 +28,14 @@ function reserve(port: number): Promise<boolean> {
  * Below the ports that systems give to outgoing connections, so no connection takes it while a node
  * is down.
  */
-export async function freePort(): Promise<number> {
+export const freePort = (): Promise<number> => freePorts([0]);
+
+/** A number that gives such a port with each of these offsets. */
+export async function freePorts(offsets: readonly number[]): Promise<number> {
+  const take = async (port: number) => (await reserve(port)) && (await isFree(port));
   for (;;) {
-    const port = drawPort();
-    if ((await reserve(port)) && (await isFree(port))) return port;
+    const base = drawPort();
+    if ((await Promise.all(offsets.map((by) => take(base + by)))).every(Boolean)) return base;
   }
 }
 

@@ -7,6 +7,7 @@ import { addItem, someText, wholeNumber } from '../arguments/option-values.ts';
 import { DEFAULT_BROKERS, withClient } from '../cluster/connection.ts';
 import type { CommandContext, NodeProcess } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
+import { PORT_STEP, withPortsRaised } from '../process/port-steps.ts';
 
 /**
  * The listeners of node 1 if the settings say nothing else; those of the next node have ports ten
@@ -19,7 +20,6 @@ const LISTENERS = {
   http: { key: 'http.listener', address: '127.0.0.1:9644' },
   httpApi: { key: 'http.api.listener', address: '127.0.0.1:9096' },
 } as const;
-const STEP = 10;
 
 const localCommand = (program: Command) =>
   program
@@ -156,7 +156,7 @@ async function planNodes(
       const { key, address: usual } = LISTENERS[kind];
       const given = set.findLast((item) => item.startsWith(`${key}=`))?.slice(key.length + 1);
       if (kind === 'httpApi' && isMoved && given === undefined) return '127.0.0.1:0';
-      return withPortsRaised(given ?? usual, STEP * at);
+      return withPortsRaised(given ?? usual, PORT_STEP * at);
     };
     return {
       id: at + 1,
@@ -172,10 +172,6 @@ async function planNodes(
     };
   });
 }
-
-/** Port 0, which picks a free one, stays. */
-const withPortsRaised = (listeners: string, by: number): string =>
-  listeners.replace(/:([1-9]\d*)(?=,|$)/g, (_, port: string) => `:${Number(port) + by}`);
 
 function startArguments(
   { id, dataDir, addresses }: LocalNode,

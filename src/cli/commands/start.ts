@@ -7,6 +7,7 @@ import type { FileSystem } from '../../env/ports.ts';
 import { topicLogDefaultSettings } from '../../log/topic-config.ts';
 import type { RunningServer } from '../../server/main.ts';
 import { SERVER_VERSION } from '../../server/version.ts';
+import type { Logger } from '../../telemetry/logger.ts';
 import type { OptionsOf } from '../arguments/declare.ts';
 import { addItem, someText, wholeNumber } from '../arguments/option-values.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -39,6 +40,11 @@ const startCommand = (program: Command) =>
     )
     .option('--peer <HOST:PORT>', 'where to serve the other nodes (default: 127.0.0.1:9093)')
     .option('--rack <NAME>', 'rack, zone or host of this node')
+    .option(
+      '--instance <N>',
+      'one of several nodes with the same settings, from 0: adds N to the id and 10 × N to the ports, and uses DIR/instanceN (or VARVE_INSTANCE)',
+      wholeNumber(0),
+    )
     .option('--json', 'print one line of JSON when ready');
 
 type StartOptions = OptionsOf<typeof startCommand>;
@@ -48,9 +54,9 @@ export function addStart(program: Command, context: CommandContext): void {
     const { signal } = context;
     const { commandLogger } = await import('../output/command-logger.ts');
     const logger = commandLogger(context, 'info', options.json);
-    const { given, warnings } = await orBadConfig(readSettings(options, context));
+    const { given: shared, warnings } = await orBadConfig(readSettings(options, context));
     for (const warning of warnings) logger.warn({ warning }, 'a variable is ignored');
-    const { dataDir } = options;
+    const { dataDir, given } = await orBadConfig(placeNode(options, shared, context, logger));
     const server = await orBadConfig(
       context.startServer({ dataDir, settings: given, logger, signal }),
     );
@@ -82,6 +88,42 @@ async function readSettings(
     Object.values(allSettings),
   );
   return { ...collected, given: new Map([...collected.given, ...ownOptions(options)]) };
+}
+
+/** The folder and the settings of this node, which may be one of several instances. */
+async function placeNode(
+  { dataDir, instance: flag }: StartOptions,
+  shared: CollectedSettings['given'],
+  { variables, env }: CommandContext,
+  logger: Logger,
+) {
+  const { instanceFolder, instanceSettings, refuseFolderOfInstances } = await import(
+    '../process/instance.ts'
+  );
+  const instance = flag ?? instanceOf(variables['VARVE_INSTANCE']);
+  if (instance === undefined) {
+    await refuseFolderOfInstances(dataDir, env.files);
+    return { dataDir, given: shared };
+  }
+  const given = instanceSettings(shared, instance);
+  const folder = await instanceFolder(dataDir, instance, env.files);
+  const { hasMemoryLimit } = await import('../../server/process-memory.ts');
+  if (!(await hasMemoryLimit())) {
+    logger.warn(
+      { instance },
+      'this instance has no memory limit, so it plans with the memory of the whole machine; give each instance its own limit, such as MemoryMax of systemd',
+    );
+  }
+  return { dataDir: folder, given };
+}
+
+function instanceOf(variable: string | undefined): number | undefined {
+  try {
+    return variable ? wholeNumber(0)(variable) : undefined;
+  } catch (error) {
+    const message = `VARVE_INSTANCE is ${JSON.stringify(variable)}: ${(error as Error).message}`;
+    throw new CommandError(ExitCode.badConfig, message, { cause: error });
+  }
 }
 
 async function readConfigFile(path: string, files: FileSystem): Promise<string> {

@@ -204,11 +204,11 @@ export const systemdSuite: Suite<AsyncDisposable> = {
   },
   checks: {
     'systemd knows each line, and rates the exposure at most 2 of 10': async () => {
-      for (const name of ['varve', 'varve-backup', 'varve-standby']) {
+      for (const name of ['varve', 'varve@', 'varve-backup', 'varve-standby']) {
         const unit = deployPath(`systemd/${name}.service`);
         // An unknown line is only a warning, and other units of the machine may have warnings, too.
         const said = await execute('sh', ['-c', 'systemd-analyze verify "$0" 2>&1', unit]);
-        deepStrictEqual(said.match(/.*varve(-\w+)?\.service.*/g), null);
+        deepStrictEqual(said.match(/.*varve(-\w+|@\w*)?\.service.*/g), null);
         await execute('systemd-analyze', ['security', '--offline=true', '--threshold=20', unit]);
       }
     },

@@ -21,6 +21,15 @@ tls:
   # Each secret has tls.crt, tls.key and ca.crt. Give them different authorities.
   peerSecret: varve-peer
   serverSecret: varve-server
+  certManager:
+    # true lets cert-manager fill and renew these two secrets.
+    enabled: false
+    # Two issuers with different authorities, each of which provides ca.crt. kind may be ClusterIssuer,
+    # and an external issuer also needs its group.
+    peerIssuer: {name: "", kind: Issuer}
+    serverIssuer: {name: "", kind: Issuer}
+    # Further names by which clients reach the nodes, such as that of external.service.
+    dnsNames: []
 
 access:
   # true enforces rights, and lets clients log in with passwords and tokens, too. Kafka's clients do that
@@ -71,6 +80,16 @@ external:
       nginx.ingress.kubernetes.io/proxy-read-timeout: "86400"
       nginx.ingress.kubernetes.io/upstream-hash-by: $remote_addr
 
+# These two need the Prometheus Operator. Give them the labels by which your Prometheus selects such
+# objects, such as {release: prometheus}.
+podMonitor:
+  enabled: false
+  labels: {}
+# The alerts cover all clusters that a Prometheus scrapes, so enable them in only one release.
+prometheusRule:
+  enabled: false
+  labels: {}
+
 # Further settings of the nodes, such as `log.retention.ms: 3d`. A change counts when the pods are restarted.
 settings: {}
 
@@ -92,6 +111,8 @@ onePerMachine: true
 nodeSelector: {}
 tolerations: []
 podAnnotations: {}
+# For all pods, also those of the backup and the standby.
+podLabels: {}
 priorityClassName: ""
 clusterDomain: cluster.local
 

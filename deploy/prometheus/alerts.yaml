@@ -1,4 +1,5 @@
 # src/manual/operating/alerts.md says what to do about each alert.
+# A chart reads only its own files, so deploy/helm/files has a copy of deploy/prometheus/alerts.yaml.
 groups:
   - name: varve-cluster
     rules:

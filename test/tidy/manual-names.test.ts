@@ -40,3 +40,7 @@ test('the manual explains each alert, and no other', () => {
   const alerts = namesIn(readPage('deploy/prometheus/alerts.yaml'), /(?<=alert: )\w+/g);
   expect(namesIn(readPage('src/manual/operating/alerts.md'), /(?<=^\| `)\w+/gm)).toEqual(alerts);
 });
+
+test("the chart's alerts are a copy of deploy/prometheus/alerts.yaml", () => {
+  expect(readPage('deploy/helm/files/alerts.yaml')).toBe(readPage('deploy/prometheus/alerts.yaml'));
+});

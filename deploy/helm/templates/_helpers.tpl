@@ -10,6 +10,14 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 {{- end }}
 
+{{/* Labels of the user. Those of the chart stay, as its selectors need them. */}}
+{{- define "varve.moreLabels" -}}
+{{- range $key, $_ := pick (. | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" }}
+{{- fail (printf "the chart sets the label %s itself; give another one" $key) }}
+{{- end }}
+{{- include "varve.annotations" . | trim }}
+{{- end }}
+
 {{/* The settings that follow from the values. Kubernetes fills in each $(NAME). */}}
 {{- define "varve.settings" -}}
 {{- $domain := printf "%s-nodes.$(POD_NAMESPACE).svc.%s" .Release.Name .Values.clusterDomain }}

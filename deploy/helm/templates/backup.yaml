@@ -28,7 +28,7 @@ spec:
     matchLabels: {{ $labels }}
   template:
     metadata:
-      labels: {{ $labels }}
+      labels: {{ include "varve.moreLabels" $.Values.podLabels | fromYaml | merge (fromJson $labels) | toJson }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false

@@ -41,6 +41,7 @@ spec:
   template:
     metadata:
       labels: {{- include "varve.labels" . | nindent 8 }}
+        {{- with .Values.podLabels }}{{ include "varve.moreLabels" . | nindent 8 }}{{ end }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}

@@ -5,10 +5,12 @@ import { request } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { parse, parseAllDocuments } from 'yaml';
 import { SERVER_VERSION } from '../../../src/server/version.ts';
+import { example } from '../../support/examples.ts';
 import { freePort } from '../../support/ports.ts';
 import { MissingToolchainError, type Suite } from '../check.ts';
 import { execute } from '../command.ts';
 import {
+  customResourceDefinitions,
   Daemon,
   deployFile,
   deployPath,
@@ -26,6 +28,8 @@ interface ApiServer extends AsyncDisposable {
   readonly kubeconfig: string;
   /** Rejects if the server refuses a manifest, or warns of it. */
   validate(manifests: string, count?: number): Promise<void>;
+  /** Adds the kinds of the Prometheus Operator and of cert-manager that the chart uses. */
+  addCustomKinds(): Promise<void>;
 }
 
 export async function startApiServer(folder: string): Promise<ApiServer> {
@@ -82,6 +86,13 @@ export async function startApiServer(folder: string): Promise<ApiServer> {
   writeFileSync(kubeconfig, JSON.stringify(config));
   return owning(stack, {
     kubeconfig,
+    async addCustomKinds() {
+      const kubectl = await tool('kubectl');
+      const env = { KUBECONFIG: kubeconfig, KUBECACHEDIR: `${folder}/cache` };
+      const files = (await customResourceDefinitions()).map((file) => `--filename=${file}`);
+      await execute(kubectl, ['apply', '--server-side', ...files], { env });
+      await execute(kubectl, ['wait', '--for=condition=Established', ...files], { env });
+    },
     async validate(manifests: string, count = 4) {
       const objects = parseAllDocuments(manifests).map((document) => document.toJS());
       strictEqual(objects.length, count);
@@ -93,6 +104,11 @@ export async function startApiServer(folder: string): Promise<ApiServer> {
     },
   });
 }
+
+const objectsOf = (manifests: string, kind: string) =>
+  parseAllDocuments(manifests)
+    .map((document) => document.toJS())
+    .filter((object) => object.kind === kind);
 
 export const kubernetesSuite: Suite<ApiServer> = {
   name: 'Kubernetes manifests',
@@ -181,6 +197,59 @@ export const kubernetesSuite: Suite<ApiServer> = {
       match(chart, /VARVE_HTTP_API_LISTENER\s+value: "0.0.0.0:9096"/);
       strictEqual(chart.match(/port: 9096/gi)?.length, 3);
       await api.validate(chart, 5);
+    },
+    'it accepts labels for all pods, which stay out of the selectors': async (api) => {
+      const podLabels = { team: 'logs', tier: 1 };
+      const chart = await renderChart({ podLabels, backup: { destination: 's3://b/c' } });
+      await api.validate(chart, 5);
+      for (const kind of ['StatefulSet', 'Deployment']) {
+        const [{ spec }] = objectsOf(chart, kind);
+        const { team, tier, ...own } = spec.template.metadata.labels;
+        deepStrictEqual([team, tier, own], ['logs', '1', spec.selector.matchLabels]);
+      }
+      await rejects(renderChart({ podLabels: { 'app.kubernetes.io/name': 'a' } }), /itself/);
+    },
+    "it accepts the manual's values for the Prometheus Operator": async (api) => {
+      await api.addCustomKinds();
+      const values = parse(example('src/manual/operating/kubernetes.md', 'Prometheus Operator'));
+      const chart = await renderChart(values);
+      await api.validate(chart, 6);
+      await rejects(api.validate(chart.replace('jobLabel:', 'jobLable:'), 6), /unknown field/);
+      const [rule] = objectsOf(chart, 'PrometheusRule');
+      deepStrictEqual(rule.spec, parse(deployFile('prometheus/alerts.yaml')));
+      const [monitor] = objectsOf(chart, 'PodMonitor');
+      for (const { metadata } of [rule, monitor])
+        strictEqual(metadata.labels.release, 'prometheus');
+      const [nodes] = objectsOf(chart, 'StatefulSet');
+      strictEqual(nodes.spec.template.metadata.labels[monitor.spec.jobLabel], 'varve');
+
+      const access = { enabled: true, console: true };
+      const withTls = await renderChart({ podMonitor: { enabled: true }, access });
+      await api.validate(withTls, 5);
+      match(withTls, /scheme: https/);
+    },
+    "it accepts the manual's values for cert-manager": async (api) => {
+      await api.addCustomKinds();
+      const { tls } = parse(example('src/manual/operating/kubernetes.md', 'cert-manager'));
+      const chart = await renderChart({ tls }, 'logs');
+      await api.validate(chart, 6);
+      const pods = '*.logs-nodes.default.svc.cluster.local';
+      const others = ['logs.default.svc', 'logs.default.svc.cluster.local', 'varve.example.com'];
+      deepStrictEqual(
+        objectsOf(chart, 'Certificate').map(({ spec }) => [
+          ...[spec.secretName, spec.commonName, spec.issuerRef.name],
+          ...spec.dnsNames,
+        ]),
+        [
+          ['varve-peer', 'varve-peer', 'varve-nodes', pods],
+          ['varve-server', 'varve-server', 'varve-clients', pods, ...others],
+        ],
+      );
+      const withIssuer = (serverIssuer: object) =>
+        renderChart({ tls: { certManager: { ...tls.certManager, serverIssuer } } });
+      await rejects(withIssuer({ name: 'varve-nodes' }), /are the same/);
+      await rejects(withIssuer({}), /serverIssuer.name must name/);
+      await rejects(renderChart({ tls: { ...tls, enabled: false } }), /needs tls.enabled/);
     },
     'the chart refuses values that cannot work': async () => {
       await rejects(renderChart({ backup: { destination: '/backups/a' } }), /backup.claimName/);

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { copyFileSync, existsSync, readFileSync } from 'node:fs';
 import { devNull } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { until } from '../../support/cluster-processes.ts';
 import { LineOutput } from '../../support/processes.ts';
 import { installOnce } from '../cache.ts';
@@ -40,6 +40,29 @@ export async function promtool(...args: readonly string[]): Promise<string> {
     if (!existsSync(`${target}/usr/bin/promtool`)) await unpackDebian(target, ['promtool']);
   });
   return await execute(`${folder}/usr/bin/promtool`, args);
+}
+
+/** By the Go module that has them. */
+const DEFINITIONS = {
+  'github.com/prometheus-operator/prometheus-operator@v0.85.0': [
+    'example/prometheus-operator-crd/monitoring.coreos.com_podmonitors.yaml',
+    'example/prometheus-operator-crd/monitoring.coreos.com_prometheusrules.yaml',
+  ],
+  'github.com/cert-manager/cert-manager@v1.19.1': ['deploy/crds/cert-manager.io_certificates.yaml'],
+};
+
+/** The files that define the custom kinds of the chart. Getting them takes Go. */
+export async function customResourceDefinitions(): Promise<string[]> {
+  const folder = await installOnce('crds', JSON.stringify(DEFINITIONS), async (target) => {
+    for (const [module, files] of Object.entries(DEFINITIONS)) {
+      const found = await execute('go', ['mod', 'download', '-json', module], { cwd: target });
+      for (const file of files)
+        copyFileSync(join(JSON.parse(found).Dir, file), join(target, basename(file)));
+    }
+  });
+  return Object.values(DEFINITIONS).flatMap((files) =>
+    files.map((file) => join(folder, basename(file))),
+  );
 }
 
 /** The manifests of the chart with these top-level values changed. */

@@ -135,6 +135,11 @@ spec:
             # Empty unless Kubernetes copies this label from the machine (PodTopologyLabelsAdmission).
             - name: POD_ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            # The host name of a pod is its own name, which says nothing about its machine.
+            - name: POD_MACHINE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - name: VARVE_BROKER_MACHINE
+              value: "$(POD_MACHINE)"
             - name: VARVE_BROKER_RACK
               value: "$(POD_ZONE)"
             - name: VARVE_BROKERS

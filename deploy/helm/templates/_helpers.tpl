@@ -28,6 +28,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 node.id: $(POD_INDEX)
 broker.rack: $(POD_ZONE)
+broker.machine: $(POD_MACHINE)
 controller.quorum.voters: {{ join "," $voters }}
 peer.listener: 0.0.0.0:9093
 peer.advertised.listener: $(POD_NAME).{{ $domain }}:9093

@@ -123,6 +123,9 @@ spec:
             # Empty unless Kubernetes copies this label from the machine (PodTopologyLabelsAdmission).
             - name: POD_ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            # The host name of a pod is its own name, which says nothing about its machine.
+            - name: POD_MACHINE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             {{- range $key, $value := $settings }}
             - name: VARVE_{{ $key | upper | replace "." "_" }}
               {{- if kindIs "slice" $value }}{{ $value = join "," $value }}{{ end }}

@@ -293,6 +293,7 @@ async function runChart(hosts: Hosts, isSecure: boolean): Promise<void> {
     const fields = new Map([
       ['metadata.name', name],
       ['metadata.namespace', 'shop'],
+      ['spec.nodeName', `machine-${index}`],
       ["metadata.labels['apps.kubernetes.io/pod-index']", `${index}`],
     ]);
     const env: Record<string, string> = {};

@@ -127,6 +127,12 @@ export const kubernetesSuite: Suite<ApiServer> = {
       await rejects(api.validate(base.replace('fsGroup:', 'fsGrup:')), /unknown field/);
       await rejects(api.validate(base.replace('NonRoot: true', 'NonRoot: false')), /restricted/);
     },
+    'each node is told the name of its machine': async () => {
+      match(
+        await renderChart(),
+        /POD_MACHINE\s+valueFrom: .*spec\.nodeName.*VARVE_BROKER_MACHINE\s+value: "\$\(POD_MACHINE\)"/s,
+      );
+    },
     'it accepts the chart with other values': async (api) => {
       const manifests = await renderChart({
         replicas: 7,

@@ -18,6 +18,8 @@ export interface NodeOptions {
   readonly servesHttp?: boolean;
   /** Where the nodes reach each other, if a proxy stands between them. */
   readonly voterPort?: number;
+  /** All nodes vote if this is missing. */
+  readonly voterIds?: readonly number[];
 }
 
 /** Nodes of a cluster, a process each. */
@@ -59,8 +61,8 @@ export class ClusterNodes {
 
   /** Resolves when the node serves. */
   async start(id: number, readyMs = READY_MS): Promise<void> {
-    const { voterPort = 9093 } = this.#options;
-    const voters = this.ids
+    const { voterPort = 9093, voterIds = this.ids } = this.#options;
+    const voters = voterIds
       .map((each) => `${each}@${this.#wires.host(each)}:${voterPort}`)
       .join(',');
     const host = this.#wires.host(id);

@@ -26,8 +26,8 @@ tls:
     enabled: false
     # Two issuers with different authorities, each of which provides ca.crt. kind may be ClusterIssuer,
     # and an external issuer also needs its group.
-    peerIssuer: {name: "", kind: Issuer}
-    serverIssuer: {name: "", kind: Issuer}
+    peerIssuer: { name: "", kind: Issuer }
+    serverIssuer: { name: "", kind: Issuer }
     # Further names by which clients reach the nodes, such as that of external.service.
     dnsNames: []
 

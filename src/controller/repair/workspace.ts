@@ -34,6 +34,8 @@ export function* workspaceOf(situation: Situation): Planning<Workspace> {
       for (const node of state.adding) {
         const copied = evidence?.reports.get(node)?.of(topic.topicId, index)?.bytes ?? 0;
         layout.broker(node).machine.incomingBytes += Math.max(0, placed.bytes - copied);
+        // Nobody can say how much is still to come.
+        if (bytes === undefined && Number.isFinite(layout.broker(node).roomBytes)) layout.broker(node).takes = false;
       }
       const marks = marksOf(topic, index);
       entries.push({ topic, index, state, marks, isServed: bytes !== undefined, placed });

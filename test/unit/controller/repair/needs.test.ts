@@ -1,0 +1,292 @@
+import { describe, expect, test } from 'vitest';
+import { reassignPartitions } from '../../../../src/controller/partitions/reassign-partitions.ts';
+import { topicByName } from '../../../../src/metadata/image.ts';
+import { holdRecords, marksOf } from '../../../../src/metadata/repair.ts';
+import { GONE_MS, MINUTE_MS, RepairModel } from '../../../support/repair-model.ts';
+
+const causes = (model) => model.needs().map(({ cause }) => cause);
+const counts = (model) =>
+  [...model.nodes.keys()].map((id) => model.partitions.filter(({ replicas }) => replicas.includes(id)).length);
+
+const assign = (model, topic, replicas, isPlanned = false) =>
+  model.plan((plan) =>
+    reassignPartitions(plan, {
+      partitions: [{ topic, partition: 0, replicas }],
+      topics: [],
+      drained: [],
+      isPlanned,
+    }),
+  );
+
+function withTopic(racks: string, ...partitions: number[][]) {
+  const model = RepairModel.of(racks);
+  model.topic('t', ...partitions);
+  return model;
+}
+
+function emptied(model, id: number) {
+  model.wipe(id);
+  model.start(id);
+  return model;
+}
+
+function goneAfterDelay(model, ...ids: number[]) {
+  model.crash(...ids);
+  model.nowMs += GONE_MS;
+  return model;
+}
+
+describe('an empty disk', () => {
+  test('is let in at once, and gets its vote back', async () => {
+    const model = emptied(withTopic('abc', [1, 2, 3]), 3);
+    expect(await model.step()).toBe('replace');
+    expect([model.broker(3).directoryId, model.isUp(3), model.voters]).toEqual(['d3+', true, [1, 2, 3]]);
+  });
+
+  test.each([
+    ['is the witness', (model) => (model.crash(2, 3), model.waiting.add('t'))],
+    ['has the only eligible replica', (model) => [1, 2, 3].map((id) => model.crash(id)) && model.start(1)],
+    ['has a leader that sends no report', (model) => model.silent.add(1)],
+  ])('is never let in if the old one %s', async (_, harm) => {
+    const model = withTopic('abc', [1, 2, 3]);
+    harm(model);
+    emptied(model, 3).nowMs += 10 * GONE_MS;
+    expect(await model.step()).toBeUndefined();
+    expect(causes(model)[0]).toContain('may have the only records');
+  });
+
+  test.each([
+    ['one other copy is in sync', (model) => model.topic('u', [2, 3]), 'only one other copy'],
+    ['it is at another address', (model) => Object.assign(model.nodes.get(3), { isElsewhere: true }), 'not at node3:9093'],
+  ])('waits until the old one is gone if %s', async (_, doubt, cause) => {
+    const model = withTopic('abc', [1, 2, 3]);
+    doubt(model);
+    emptied(model, 3).nowMs += GONE_MS - 1;
+    expect([await model.step(), causes(model)]).toEqual([undefined, [expect.stringContaining(cause)]]);
+    model.nowMs++;
+    expect(await model.step()).toBe('replace');
+  });
+
+  test('is not let in if it is too small, or has a twin', async () => {
+    const model = withTopic('abc', [1, 2, 3]);
+    model.sizes.set('t', 2_000);
+    model.nodes.get(3).totalBytes = 1_999;
+    expect(await emptied(model, 3).step()).toBeUndefined();
+    model.nodes.get(3).totalBytes = 2_000;
+    model.observer.noteApplicant({ nodeId: 3, directoryId: 'twin', freeBytes: 0 });
+    expect([await model.step(), causes(model)]).toEqual([undefined, [expect.stringContaining('same id')]]);
+    model.nowMs += 5_000;
+    expect(await model.step()).toBe('replace');
+  });
+
+  test('is not let in if a leader has restarted since its report', async () => {
+    const model = emptied(withTopic('abc', [1, 2, 3]), 3);
+    const restart = () => [model.crash(1), model.start(1), model.sync()];
+    await expect(model.step(restart)).rejects.toThrow('changed meanwhile');
+    expect(model.broker(3).lostAs).toBeUndefined();
+  });
+});
+
+describe('a node that stays away', () => {
+  test('is replaced after the delay, which a new controller begins again', async () => {
+    const model = withTopic('abcc', [1, 2, 3]);
+    model.crash(3);
+    model.nowMs += GONE_MS - 1;
+    expect(await model.step()).toBeUndefined();
+    model.elect();
+    model.nowMs += GONE_MS - 1;
+    expect(await model.step()).toBeUndefined();
+    await model.settle();
+    expect([model.targets('t'), model.voters]).toEqual(['124', [1, 2, 4]]);
+    expect(model.steps.map(({ kind }) => kind).join()).toBe('owe-vote,remove-voter,promote,settle-vote,move');
+  });
+
+  test('is not replaced if a whole zone of three is away', async () => {
+    const model = RepairModel.of('abcabc');
+    model.create('t', 12);
+    await goneAfterDelay(model, 3, 6).settle();
+    expect(model.steps).toEqual([]);
+    expect(causes(model)).toEqual([expect.stringMatching(/voter 3.*same spread/), expect.stringMatching(/3, 6.*same spread/)]);
+  });
+
+  test('keeps a partition with one replica, and one that is held for it', async () => {
+    const model = withTopic('    ', [4], [1, 2, 4], [2, 3, 4]);
+    model.config.repairMode = 'restore';
+    goneAfterDelay(model, 4);
+    model.write(holdRecords(model.image, topicByName(model.image, 't').topicId, 1, [4]));
+    await model.settle();
+    expect(model.targets('t')).toBe('4 124 231');
+    model.start(4);
+    model.sync();
+    expect(topicByName(model.image, 't').marks).toBeUndefined();
+  });
+
+  test('has the partitions with the fewest copies rebuilt first, 200 at a time', async () => {
+    const model = withTopic('     ', ...Array(300).fill([1, 2, 4]), ...Array(5).fill([1, 4]));
+    expect(await goneAfterDelay(model, 4).step()).toBe('move');
+    expect(model.steps[0].moves.slice(0, 6).map(({ index }) => index)).toEqual([300, 301, 302, 303, 304, 0]);
+    expect([model.copies, await model.step()]).toEqual([200, undefined]);
+  });
+
+  test('is rebuilt although a slow move goes on, and health names that', async () => {
+    const model = withTopic('     ', [1, 2, 3], [1, 2, 3], [1, 2, 4]);
+    await model.step();
+    expect(model.needs()).toMatchObject([{ isUnderWay: true }]);
+    await goneAfterDelay(model, 4).step();
+    expect(model.targets('t')).not.toContain('4');
+  });
+
+  test('loses a move that was to reach it, unless an operator has chosen it', async () => {
+    const model = withTopic('    ', [1, 2, 3]);
+    model.topic('u', [1, 2, 3]);
+    assign(model, 't', [1, 2, 4]);
+    assign(model, 'u', [1, 2, 4], true);
+    model.write([{ type: 'broker-config', nodeId: 3, key: 'cordoned.log.dirs', value: '*' }]);
+    await goneAfterDelay(model, 4).settle();
+    expect([model.targets('t'), model.targets('u')]).toEqual(['124', '123']);
+    expect(model.needs()).toMatchObject([{ nextStep: expect.stringContaining('--cancel') }]);
+  });
+
+  test('waits twice as long for new replicas after each relapse', () => {
+    const model = withTopic('    ', [1, 2, 3]);
+    const waits = [1, 2, 3].map(() => {
+      goneAfterDelay(model, 4).start(4);
+      let minutes = 0;
+      for (; model.situation().standings.get(4) !== 'trusted'; minutes++) model.nowMs += MINUTE_MS;
+      return minutes;
+    });
+    expect(waits).toEqual([2, 4, 8]);
+  });
+
+  test.each([0, 1, 2, 3].flatMap((steps) => [[steps, 'its'], [steps, 'an empty']]))(
+    'leaves three voters if it returns after %i steps with %s disk, under a new controller',
+    async (steps, disk) => {
+      const model = goneAfterDelay(withTopic('abcd', [1, 2, 3]), 3);
+      for (let count = 0; count < steps; count++) await model.step();
+      model.elect();
+      if (disk !== 'its') model.wipe(3);
+      model.start(3);
+      await model.settle();
+      expect(model.voters).toHaveLength(3);
+      expect([model.isUp(3), model.image.repair?.owedVote]).toEqual([true, undefined]);
+    },
+  );
+
+  test('keeps its vote if the heir fails before it is removed', async () => {
+    const model = goneAfterDelay(withTopic('abcd', [1, 2]), 3);
+    await model.step();
+    await model.step(() => model.crash(4));
+    expect(model.voters).toEqual([1, 2, 3]);
+  });
+});
+
+describe('balancing', () => {
+  test('gives new nodes their share of each topic and of its leaders', async () => {
+    const model = RepairModel.of('abc');
+    for (const name of ['t', 'u', 'v']) model.create(name, 6);
+    for (const rack of 'def') model.join(rack);
+    await model.settle();
+    for (const name of ['t', 'u', 'v']) {
+      const targets = model.targets(name).split(' ');
+      expect([...targets.join('')].sort().join('')).toBe('111222333444555666');
+      expect(targets.map(([leader]) => leader).sort().join('')).toBe('123456');
+    }
+    expect(model.copies).toBe(27);
+  });
+
+  test('is off by default, waits for a restarting node, and spares pins and single copies', async () => {
+    const model = withTopic('    ', [1], [1], [1]);
+    for (const name of ['pinned', 'u', 'v']) model.topic(name, [1, 2, 3]);
+    assign(model, 'pinned', [1, 2, 3]);
+    model.config.repairMode = 'restore';
+    expect(await model.step()).toBeUndefined();
+    model.config.repairMode = 'balance';
+    model.crash(3);
+    model.start(3);
+    model.sync();
+    expect(await model.step()).toBeUndefined();
+    await model.settle();
+    expect([model.targets('t'), model.targets('pinned'), counts(model)[3]]).toEqual(['1 1 1', '123', 2]);
+  });
+
+  test.each([
+    ['their own disks', ['', '']],
+    ['one machine', ['m', 'm']],
+  ])('counts all moves together against the room on %s', async (_, machines) => {
+    const model = RepairModel.of('   ');
+    model.create('t', 20, 3, 100);
+    for (const machine of machines) model.join(' ', { machine, totalBytes: 1_000 });
+    model.nowMs += GONE_MS;
+    await model.step();
+    expect(model.copies).toBe(machines[0] ? 8 : 16);
+    expect(await model.step()).toBeUndefined();
+  });
+
+  test('gives nothing to a broker whose report is missing', async () => {
+    const model = withTopic('    ', [1, 2, 3], [1, 2, 3]);
+    model.silent.add(4);
+    await model.settle();
+    expect(model.copies).toBe(0);
+  });
+
+  test('drops a move whose partition has changed since the decision', async () => {
+    const model = withTopic('aabc', [1, 2, 3]);
+    await model.step(() => model.crash(3));
+    expect(model.isMoving).toBe(false);
+  });
+
+  test('ends where racks of unequal size allow no more', async () => {
+    const model = RepairModel.of('abcaaa');
+    model.create('t', 24);
+    await model.settle();
+    expect([counts(model), model.copies]).toEqual([[6, 24, 24, 6, 6, 6], 0]);
+  });
+
+  test('takes the largest replica that fits from a full broker, which is out of sync', async () => {
+    const model = RepairModel.of('    ');
+    for (const [name, bytes] of [['huge', 600], ['large', 250], ['small', 100]]) {
+      model.topic(name, [1, 2, 3]);
+      model.sizes.set(name, bytes);
+    }
+    model.nodes.get(3).totalBytes = 1_000;
+    model.nodes.get(4).totalBytes = 500;
+    model.crash(3);
+    model.start(3);
+    model.nowMs += GONE_MS;
+    expect(await model.step()).toBe('relieve');
+    expect(['huge', 'large', 'small'].map((name) => model.targets(name))).toEqual(['123', '124', '123']);
+  });
+
+  test('is taken over by an operator, whose move is not automatic', async () => {
+    const model = withTopic('aabc', [1, 2, 3]);
+    await model.step();
+    const marks = () => marksOf(topicByName(model.image, 't'), 0);
+    expect(marks()).toMatchObject({ isAutomatic: true, isPinned: false });
+    assign(model, 't', [4, 1, 2]);
+    expect(marks()).toMatchObject({ isAutomatic: false, isPinned: true });
+  });
+});
+
+describe('health', () => {
+  const found = (model) => model.weaknesses().map(({ kind }) => kind);
+
+  test('finds nothing on one machine without racks', () => {
+    const model = RepairModel.of('');
+    for (const _ of [1, 2, 3]) model.join(' ', { machine: 'm', isVoter: true });
+    model.create('t', 3);
+    expect(found(model)).toEqual([]);
+  });
+
+  test('names what avoidably shares a rack, and a broker that could be filled', () => {
+    const model = withTopic('aabc', [1, 2, 3], [1, 2, 3]);
+    expect(found(model)).toEqual(['voters-together', 'broker-empty', 'replicas-together']);
+    expect(model.weaknesses()[0].nextStep).toMatch(/add-voter 4.*remove-voter 2/);
+    expect(found(withTopic('aab', [1, 2, 3]))).toEqual([]);
+  });
+
+  test('names a voter that is no broker any more', () => {
+    const model = RepairModel.of('   ');
+    model.members.set(9, { nodeId: 9, directoryId: 'd9', role: 'voter' });
+    expect(found(model)).toEqual(['voter-missing']);
+  });
+});

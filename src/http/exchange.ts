@@ -4,9 +4,11 @@ import type { Timer, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { MemoryOwner } from '../model/memory-pool.ts';
 import { CALLER_GONE } from '../rpc/error-message.ts';
+import type { ArrivalTurns } from '../rpc/grpc/arrival-turns.ts';
 import { SendQueue, type UnsentMessages } from '../rpc/grpc/unsent-messages.ts';
 import { MemoryCharge } from '../rpc/memory-charge.ts';
 import type { CallLimits, ListenOptions } from '../rpc/transport.ts';
+import { BodyTurn } from './body-turn.ts';
 import { type Headers, HttpError } from './connect-errors.ts';
 
 export type HttpLimits = CallLimits &
@@ -28,6 +30,7 @@ export class Exchange {
   readonly #aborter = new AbortController();
   #deadline: Timer | undefined;
   readonly #charge: MemoryCharge;
+  #turn: BodyTurn | undefined;
   #isBodyLate = false;
 
   constructor(
@@ -90,12 +93,8 @@ export class Exchange {
   }
 
   hold(bytes: number, reserveBytes = 0): void {
-    if (this.tryHold(bytes, reserveBytes)) return;
-    this.noteRefusal('queued.max.request.bytes');
-    throw new ApiError(
-      Errors.BROKER_OVERLOADED,
-      `requests and answers take all the memory that they may; ${bytes + reserveBytes} bytes more do not fit`,
-    );
+    if (!this.tryHold(bytes, reserveBytes))
+      throw this.#overloaded(`${bytes + reserveBytes} bytes more do not fit`);
   }
 
   /** Like `hold`, for memory that `lowerReserve` may give back. */
@@ -125,18 +124,30 @@ export class Exchange {
   }
 
   /** Charges only what arrives, and keeps no pieces, as each would cost many times a byte. */
-  async body(): Promise<Buffer> {
+  async body(turns: ArrivalTurns): Promise<Buffer> {
     const { request, signal } = this;
-    const { maxMessageBytes, messageTimeoutMs } = this.#limits;
+    const { maxMessageBytes, messageTimeoutMs, memory } = this.#limits;
     const maxBytes = Number(request.headers['content-length'] ?? maxMessageBytes);
     if (maxBytes > maxMessageBytes) throw this.tooLarge();
     let body = Buffer.alloc(0);
     let length = 0;
     const arrived = Promise.withResolvers<void>();
+    const refuse = (): void => this.abort(this.#overloaded('the body did not get its turn'));
+    const turn = new BodyTurn({
+      request,
+      turns,
+      charge: this.#charge,
+      pool: memory.unreadRequests,
+      ownerOf: () => this.#sendQueue.ownerOf!(),
+      refuse,
+    });
+    this.#turn = turn;
     const onData = (piece: Buffer): void => {
       try {
+        signal.throwIfAborted();
         const needed = length + piece.length;
         if (needed > maxBytes) throw this.tooLarge();
+        if (!turn.admits(piece, length, maxBytes)) return;
         if (needed > body.length) {
           const capacity = Math.min(2 * needed, maxBytes);
           this.hold(capacity - body.length);
@@ -148,6 +159,8 @@ export class Exchange {
       }
     };
     const timer = this.#timers.after(messageTimeoutMs, () => {
+      // The delay is not the client's fault then, and it should repeat the request.
+      if (turn.hasWaited) return refuse();
       this.noteRefusal('grpc.message.timeout.ms');
       this.#isBodyLate = true;
       this.endKeepAlive();
@@ -205,5 +218,14 @@ export class Exchange {
   #release(): void {
     this.#deadline?.cancel();
     this.#charge.giveBack();
+    this.#turn?.end();
+  }
+
+  #overloaded(detail: string): ApiError {
+    this.noteRefusal('queued.max.request.bytes');
+    return new ApiError(
+      Errors.BROKER_OVERLOADED,
+      `requests and answers take all the memory that they may; ${detail}`,
+    );
   }
 }

@@ -34,10 +34,12 @@ export class MemoryCharge {
     this.#memory.give(bytes);
   }
 
-  giveBack(): void {
+  /** Returns how much that was. */
+  giveBack(): number {
     const bytes = this.#bytes;
     this.#bytes = 0;
     this.#reserveBytes = 0;
     this.#memory.give(bytes);
+    return bytes;
   }
 }

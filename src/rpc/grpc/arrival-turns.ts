@@ -11,7 +11,7 @@ const MOST_COUNTED_BYTES = 2 * 1024 * 1024;
 
 /** A call on which a large message is arriving. */
 export interface Arrival {
-  /** Reads nothing more until `resume`. HTTP/2 then stops its client. */
+  /** Reads nothing more until `resume`. Flow control then stops its client. */
   stall(): void;
   resume(): void;
 }

@@ -7,6 +7,7 @@ import { MemoryBudget } from '../../../src/broker/limits/memory-budget.ts';
 import { memoryEnv } from '../../../src/env/memory-env.ts';
 import { ANONYMOUS } from '../../../src/model/caller.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
+import { MemoryPool } from '../../../src/model/memory-pool.ts';
 import { recordMethods } from '../../../src/rpc/api/record-service.ts';
 import type {
   ReadRequest,
@@ -162,6 +163,43 @@ test('a body is charged as it arrives, until its caller goes', async () => {
   expect(memory.usedBytes).toBeLessThan(3e6);
   socket.destroy();
   await eventually(() => memory.usedBytes).toBe(0);
+});
+
+const LARGE = '{}'.padEnd(500_000);
+/** More than half of the memory. */
+const SHORT_BYTES = 4_200_000;
+
+test('a burst of large bodies arrives in turn, and none is refused', async () => {
+  const { url, memory, refused } = await serve();
+  // Memory is short, and what is left takes one request, but not the bodies of all.
+  memory.hold(SHORT_BYTES);
+  onTestFinished(() => memory.give(SHORT_BYTES));
+  const answers = await Promise.all(Array.from({ length: 30 }, () => post(url, 'Read', LARGE)));
+  expect(answers.map(({ status }) => status)).toEqual(Array(30).fill(200));
+  expect([refused, memory.unreadRequests.usedBytes()]).toEqual([[], 0]);
+});
+
+test('a sender that stops loses its turn', async () => {
+  const { url, raw, memory } = await serve(undefined, { messageTimeoutMs: 600_000 });
+  memory.hold(SHORT_BYTES);
+  onTestFinished(() => memory.give(SHORT_BYTES));
+  raw(head(9e6) + ' '.repeat(20_000));
+  await eventually(() => memory.usedBytes).toBeGreaterThan(SHORT_BYTES + 40_000);
+  const large = post(url, 'Read', LARGE, { headers: { 'transfer-encoding': 'chunked' } });
+  expect([(await post(url, 'Read', {})).status, (await large).status]).toEqual([200, 200]);
+});
+
+test('bodies that cannot wait are told to repeat', async () => {
+  const memory = new MemoryBudget(8 * 1024 * 1024);
+  const unreadRequests = new MemoryPool(1);
+  Object.assign(memory, { unreadRequests }).hold(SHORT_BYTES);
+  const { url } = await serve(never, { memory });
+  const answers = [post(url, 'Read', LARGE), post(url, 'Read', LARGE)];
+  expect(await Promise.any(answers)).toMatchObject({
+    status: 503,
+    message: expect.stringContaining('did not get its turn'),
+  });
+  expect(unreadRequests.usedBytes()).toBe(0);
 });
 
 test('silence and slow headers end their connection', async () => {

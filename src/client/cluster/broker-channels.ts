@@ -356,8 +356,8 @@ function adviceOn(errors: readonly unknown[]): string {
   if (says(/self-signed|unable to (get|verify)/))
     return '; give the certificate of its authority in `tls.ca`, as PEM and not as a path';
   // A full listener closes a connection before any handshake, so it cannot say why.
-  const limits = says(/ECONNRESET|closed the connection at once/)
-    ? ' A node also closes connections beyond its max.connections and max.connections.per.ip, and logs that.'
+  const limits = says(/ECONNRESET|closed the connection at once|disconnected before secure TLS/)
+    ? ' A node also closes connections beyond its max.connections, max.connections.per.ip and state.tls.bytes, and logs that.'
     : '';
   return `; are the addresses those of the gRPC listener (port 9095 by default), and does TLS match?${limits}`;
 }

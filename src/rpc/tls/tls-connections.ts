@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
 import { PeriodicTask } from '../../env/periodic-task.ts';
 import type { Timers } from '../../env/ports.ts';
+import { isFromOwnMachine } from '../../model/hosts.ts';
 import type { StateHolder, StatePool } from '../../model/state-budget.ts';
 import type { OnRefused, SocketEnds, TlsBudget } from '../transport.ts';
 import { sliceWrites } from './sliced-writes.ts';
@@ -24,6 +25,8 @@ const MIN_SLICE_BYTES = 32 * KIB;
 const LARGE_WRITES_SHARE = 1 / 8;
 /** Of what is left of that, for one connection. */
 const OWN_SHARE = 1 / 64;
+/** Beyond the budget, for the node's own machine, so that an operator can still get in. */
+const LOCAL_SHARE = 1 / 64;
 const CHECK_MS = 100;
 
 interface Connection {
@@ -77,7 +80,9 @@ export class TlsConnections implements TlsBudget {
 
   admit(socket: Socket, isHttp2: boolean): boolean {
     const quietBytes = quietBytesOf(isHttp2);
-    if (!this.#pool.admits(quietBytes)) {
+    const isLocal = isFromOwnMachine(socket) || socket.remoteAddress === socket.localAddress;
+    const extraBytes = isLocal ? LOCAL_SHARE * this.#pool.limitBytes : 0;
+    if (!this.#pool.admits(quietBytes - extraBytes)) {
       const detail = `${this.#connections.size} TLS connections take all the memory that they may`;
       this.#onRefused(LIMIT, socket.remoteAddress ?? '', detail);
       return false;

@@ -8,7 +8,7 @@ const TIMEOUT_MS = 2_000;
 const MAX_BYTES = 64 * 1024;
 
 const UNKNOWN =
-  'no broker responds. If a node runs, there may be no quorum, without which it opens no port for clients; start a majority of the voters. The log and /readyz of a running node name the missing ones';
+  'no broker responds. If a node runs, there may be no quorum, without which it opens no port for clients; start a majority of the voters. The log and /readyz of a running node name the missing ones. Or the node is at a limit of connections and closes new ones; its log and varve_peers_refused_total say so';
 
 /**
  * Says why no broker could be reached. A node that waits for a quorum keeps its gRPC port closed, so

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { connect, createServer } from 'node:tls';
 import { afterEach, expect, test, vi } from 'vitest';
 import { StatePool } from '../../../../src/model/state-budget.ts';
@@ -52,6 +52,22 @@ test('a connection is refused when quiet ones fill the budget, until one has clo
   await until('it has closed', () => pool.heldBytes() === 48 * KIB);
   await dial();
 });
+
+test.each(['127.0.0.1', '192.0.2.1'])(
+  'a full budget has a small reserve for %s, the own machine',
+  (own) => {
+    const { tlsConnections } = budgetOf(128 * 100 * KIB);
+    let remotePort = 0;
+    const admitted = (remoteAddress: string) =>
+      Array.from({ length: 200 }, () => {
+        const ends = { remoteAddress, remotePort: remotePort++, localAddress: '192.0.2.1' };
+        const socket = Object.assign(new EventEmitter(), ends, { bytesRead: 0, destroy() {} });
+        opened.push({ close: async () => void socket.emit('close') });
+        return tlsConnections.admit(socket, true);
+      }).filter(Boolean).length;
+    expect([admitted('192.0.2.2'), admitted(own)]).toEqual([128, 2]);
+  },
+);
 
 test('grown buffers give way, beginning with the connection that has been idle longest', async () => {
   const { dial, grownKib } = await openServer(300 * KIB);

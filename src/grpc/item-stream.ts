@@ -33,6 +33,12 @@ interface ItemWait {
   cancel(): void;
 }
 
+/** An item with its `bytesOf`, which walks all its records. */
+interface Sized<Item> {
+  readonly item: Item;
+  readonly bytes: number;
+}
+
 /** What an `ItemStream` serves. */
 export interface ItemService<Request, Item, Result, Response> {
   readonly name: string;
@@ -65,7 +71,7 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
   readonly #deps: ItemStreamDeps;
   readonly #throttle: Throttle;
   readonly #waits = new Set<ItemWait>();
-  readonly #ready: Item[] = [];
+  readonly #ready: Sized<Item>[] = [];
   /** The items that are ready or run. Parked ones count in the node's state. */
   readonly #held: PoolShare;
   readonly #runningShare: PoolShare;
@@ -111,9 +117,10 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
   onMessage(request: Request): void {
     if (this.#isClosed || this.#end instanceof ApiError) return;
     for (const item of this.#service.itemsOf(request)) {
+      const bytes = this.#service.bytesOf(item);
       this.#unanswered++;
-      this.#unansweredBytes += this.#service.bytesOf(item);
-      this.#admit(item);
+      this.#unansweredBytes += bytes;
+      this.#admit({ item, bytes });
     }
     this.#proceed();
   }
@@ -142,67 +149,67 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
     this.#isClosed = true;
     this.#throttle.close();
     for (const wait of this.#waits) wait.cancel();
-    for (const item of this.#ready.splice(0)) this.#held.add(-this.#service.bytesOf(item));
+    for (const sized of this.#ready.splice(0)) this.#held.add(-sized.bytes);
   }
 
-  #admit(item: Item): void {
+  #admit(sized: Sized<Item>): void {
     try {
-      const wait = this.#service.wait?.(item);
-      if (wait !== undefined) void this.#park(item, wait);
-      else if (this.#held.tryTake(this.#service.bytesOf(item))) this.#ready.push(item);
+      const wait = this.#service.wait?.(sized.item);
+      if (wait !== undefined) void this.#park(sized, wait);
+      else if (this.#held.tryTake(sized.bytes)) this.#ready.push(sized);
       else {
         this.#overload ??= overloaded();
-        this.#failed(item, this.#overload);
+        this.#failed(sized, this.#overload);
       }
     } catch (error) {
-      this.#failed(item, error);
+      this.#failed(sized, error);
     }
   }
 
-  async #park(item: Item, wait: ItemWait): Promise<void> {
+  async #park(sized: Sized<Item>, wait: ItemWait): Promise<void> {
     this.#waits.add(wait);
     try {
       await wait.ended.finally(() => this.#waits.delete(wait));
       if (this.#isClosed) return;
-      this.#held.add(this.#service.bytesOf(item));
-      this.#ready.push(item);
+      this.#held.add(sized.bytes);
+      this.#ready.push(sized);
     } catch (error) {
-      this.#failed(item, error);
+      this.#failed(sized, error);
     }
     this.#proceed();
   }
 
-  async #run(item: Item): Promise<void> {
+  async #run(sized: Sized<Item>): Promise<void> {
     this.#running++;
     try {
       const { written, read } = this.#service;
-      if (written !== undefined) this.#throttle.charge(written(item));
-      const response = await this.#service.run(item);
+      if (written !== undefined) this.#throttle.charge(written(sized.item));
+      const response = await this.#service.run(sized.item);
       // A response without records must not make the next read wait for the debt of other streams.
       const readBytes = read?.(response) ?? 0;
       if (readBytes > 0) this.#throttle.charge(readBytes);
-      this.#respond(item, response);
+      this.#respond(sized, response);
     } catch (error) {
-      this.#failed(item, error);
+      this.#failed(sized, error);
     }
     this.#running--;
-    this.#runningShare.add(-this.#service.runningBytesOf(item));
-    this.#held.add(-this.#service.bytesOf(item));
+    this.#runningShare.add(-this.#service.runningBytesOf(sized.item));
+    this.#held.add(-sized.bytes);
     this.#proceed();
   }
 
-  #failed(item: Item, error: unknown): void {
+  #failed(sized: Sized<Item>, error: unknown): void {
     const { broker } = this.#deps;
     const refusal = error instanceof ApiError ? error : new ApiError(Errors.UNKNOWN_SERVER_ERROR);
     if (refusal !== error) broker.reportUnexpected(this.#service.name, error);
     else
       broker.refusals.note(this.#service.name, { error: refusal.error, detail: refusal.message });
-    this.#respond(item, this.#service.refused(item, refusal));
+    this.#respond(sized, this.#service.refused(sized.item, refusal));
   }
 
-  #respond(item: Item, response: Result): void {
+  #respond(sized: Sized<Item>, response: Result): void {
     this.#unanswered--;
-    this.#unansweredBytes -= this.#service.bytesOf(item);
+    this.#unansweredBytes -= sized.bytes;
     if (this.#responses.push(response) === 1) {
       this.#deps.timers.nextTurn(() => {
         this.#send();
@@ -231,7 +238,7 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
       this.#share > 0 &&
       this.#running < most &&
       !this.#throttle.isWaiting &&
-      this.#runningShare.tryTake(this.#service.runningBytesOf(this.#ready[0]!))
+      this.#runningShare.tryTake(this.#service.runningBytesOf(this.#ready[0]!.item))
     ) {
       if (--this.#share === 0) this.#deps.timers.nextTurn(this.#nextShare);
       void this.#run(this.#ready.shift()!);
@@ -252,9 +259,9 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
       end instanceof ApiError &&
       (end.error !== Errors.BROKER_STOPPING || this.#throttle.isWaiting)
     )
-      for (const item of this.#ready.splice(0)) {
-        this.#held.add(-this.#service.bytesOf(item));
-        this.#respond(item, this.#service.refused(item, end));
+      for (const sized of this.#ready.splice(0)) {
+        this.#held.add(-sized.bytes);
+        this.#respond(sized, this.#service.refused(sized.item, end));
       }
     if (this.#keepsUp) this.#runReady();
     if (this.#end !== undefined && this.#unanswered === 0 && this.#responses.length === 0) {

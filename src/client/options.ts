@@ -135,9 +135,20 @@ export class UnknownOptions {
   }
 
   check<T extends object>(what: string, given: T | undefined, names: Names<T>): void {
-    // A bound `close` that is used as a process signal listener gets the signal's name.
+    // A bound `close` that is used as a process signal listener gets the signal's name, and
+    // `records.map(producer.send)` passes an index.
     if (typeof given !== 'object' || given === null) return;
     for (const name of unknownOf(given, names)) this.tell(complaint(what, name, names));
+  }
+
+  /** Checks the options of a call that takes only `signal`, and returns that. */
+  signalOf(
+    what: string,
+    given: { readonly signal?: AbortSignal } | undefined,
+  ): AbortSignal | undefined {
+    this.check(what, given, { signal: true });
+    // `fetch` takes null, so programs pass it on.
+    return given?.signal ?? undefined;
   }
 
   /** Checks the options of an admin call. Each takes `signal`, `timeoutMs` and `more`. */

@@ -47,14 +47,14 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     record: ProducerRecord<InputOf<K>, InputOf<V>>,
     options?: SendOptions,
   ): Promise<RecordMetadata> {
-    return this.#outbox.send(record, this.#signalOf('`send`', options));
+    return this.#outbox.send(record, this.#unknown.signalOf('`send`', options));
   }
 
   sendBatch(
     records: readonly ProducerRecord<InputOf<K>, InputOf<V>>[],
     options?: SendOptions,
   ): Promise<RecordMetadata[]> {
-    return this.#outbox.sendBatch(records, this.#signalOf('`sendBatch`', options));
+    return this.#outbox.sendBatch(records, this.#unknown.signalOf('`sendBatch`', options));
   }
 
   schedule(
@@ -86,23 +86,18 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   }
 
   async flush(options?: SendOptions): Promise<void> {
-    this.#signalOf('`flush`', options)?.throwIfAborted();
+    this.#unknown.signalOf('`flush`', options)?.throwIfAborted();
     await orAbort(this.#outbox.flush(), options?.signal);
   }
 
   close(options?: SendOptions): Promise<void> {
-    return this.#closing.run(this.#signalOf('`close`', options), (signal) => this.#close(signal));
+    return this.#closing.run(this.#unknown.signalOf('`close`', options), (signal) =>
+      this.#close(signal),
+    );
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
-  }
-
-  #signalOf(call: string, options: SendOptions | undefined): AbortSignal | undefined {
-    // `records.map(producer.send)` and its like pass an index.
-    if (typeof options === 'object') this.#unknown.check(call, options, { signal: true });
-    // `fetch` takes null, so programs pass it on.
-    return options?.signal ?? undefined;
   }
 
   #change(

@@ -79,7 +79,7 @@ export class TransactionalProducer<
       throw argumentError(
         'transactions of one producer cannot be nested; pass on `tx`, or use a second producer',
       );
-    const signal = this.#signalOf('`transaction`', options);
+    const signal = this.#deps.unknown.signalOf('`transaction`', options);
     signal?.throwIfAborted();
     const call = new TransactionCall(signal);
     const running = this.#inTurn(call, () => this.#run(work, call));
@@ -178,11 +178,6 @@ export class TransactionalProducer<
     }
   }
 
-  #signalOf(call: string, options: SendOptions | undefined): AbortSignal | undefined {
-    if (typeof options === 'object') this.#deps.unknown.check(call, options, { signal: true });
-    return options?.signal ?? undefined;
-  }
-
   #transactionOf(writes: Writes): Transaction<InputOf<K>, InputOf<V>> {
     const transactor = this.#transactor;
     const { outbox } = transactor;
@@ -194,14 +189,16 @@ export class TransactionalProducer<
     let lastOffsets = Promise.resolve();
     const tx: Transaction<InputOf<K>, InputOf<V>> = {
       send: (record, options) =>
-        add(() => outbox.send(requireUnscheduled(record), this.#signalOf('`send`', options))),
+        add(() =>
+          outbox.send(requireUnscheduled(record), this.#deps.unknown.signalOf('`send`', options)),
+        ),
       sendBatch: (records, options) =>
         isNone(records)
           ? Promise.resolve([])
           : add(() =>
               outbox.sendBatch(
                 listOf(records).map(requireUnscheduled),
-                this.#signalOf('`sendBatch`', options),
+                this.#deps.unknown.signalOf('`sendBatch`', options),
               ),
             ),
       commitOffsets: (group, offsets) =>

@@ -1,89 +1,19 @@
 import type { UseCases } from '../broker/broker-api.ts';
 import { totalLength } from '../codec/pieces.ts';
-import { ByteReader, CorruptError } from '../codec/reader.ts';
+import { CorruptError } from '../codec/reader.ts';
 import { nextTurn } from '../env/abortable.ts';
-import type { Clock, Timer, Timers } from '../env/ports.ts';
+import type { Timer } from '../env/ports.ts';
 import { ANONYMOUS, type Caller } from '../model/caller.ts';
 import { evictUntilWithinLimit, memoryOwnerOf } from '../model/memory-pool.ts';
 import { CALLER_GONE } from '../rpc/error-message.ts';
-import type { Api, OpenRequest, RunRequest } from './api.ts';
-import { rawSaslMessage } from './apis/sasl-authenticate.ts';
+import type { OpenRequest, RunRequest } from './api.ts';
 import { ConnectionLogin, MAX_LOGIN_BYTES } from './connection-login.ts';
+import type { ConnectionDeps, Wire } from './connection-ports.ts';
+import { ConnectionTimeouts } from './connection-timeouts.ts';
 import { type Frame, FrameIntake } from './frame-intake.ts';
-import { FrameWriter } from './frame-writer.ts';
-import type { ListenerFacts, RequestContext } from './request-context.ts';
-import {
-  type RequestHeader,
-  readClientId,
-  readRequestHeader,
-  writeResponseHeader,
-} from './request-header.ts';
-import type { Speaker } from './speakers.ts';
+import type { RequestContext } from './request-context.ts';
+import { frameOf, type OpenedSlot, openRequest, type Refusal, type Slot } from './request-slot.ts';
 import { ConnectionThrottle } from './throttle.ts';
-import { includes } from './versions.ts';
-
-/** The socket below a connection. */
-export interface Wire {
-  /**
-   * Calls `sent` when the operating system has taken the bytes, or the socket is gone. Returns
-   * false if the caller should wait for `drained` before it writes more.
-   */
-  write(pieces: readonly Uint8Array[], sent: () => void): boolean;
-  pause(): void;
-  resume(): void;
-  /** What the socket has read since it was paused. */
-  readonly bufferedBytes: number;
-  /** Closes the socket. If `isGraceful`, it first sends what was written. */
-  close(isGraceful: boolean): void;
-}
-
-/** All served APIs, by API key. */
-export type ApiTable = ReadonlyMap<number, Api>;
-
-/** What the TLS handshake of a connection has shown. */
-export interface Encryption {
-  /** The client's, in DER, if the listener has verified one. */
-  readonly certificate?: Uint8Array | undefined;
-}
-
-/** What the Kafka API gives to a connection. */
-export interface ConnectionDeps extends ListenerFacts {
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly apis: ApiTable;
-  /** Tells whether a transactional producer has moved on to a newer connection. */
-  readonly speaker: Speaker;
-  /** The address of the client. */
-  readonly peer: string;
-  readonly encryption?: Encryption | undefined;
-  /**
-   * Reports that the connection was ended. `reason` is the setting whose limit it exceeded, or one
-   * of a few fixed texts.
-   */
-  onRefused(reason: string, detail?: string): void;
-  onClosed(): void;
-}
-
-/** One request, from the arrival of its last byte until its response is sent. */
-interface Slot {
-  readonly api: Api;
-  readonly header: RequestHeader;
-  readonly clientId: string;
-  readonly version: number;
-  /** Null until the request is decoded. */
-  run: RunRequest | null;
-  /**
-   * Bytes of the memory budget that this request holds: first for its frame and its decoded form,
-   * then for its response.
-   */
-  heldBytes: number;
-  /** Undefined until there is a response; null if the request gets none. */
-  response: readonly Uint8Array[] | null | undefined;
-  /** Why the connection ends instead of answering; null if it does not. */
-  refusal: string | null;
-  onSent: (() => void)[];
-  onClosed: (() => void)[];
-}
 
 /** The client as the broker knows it. */
 interface Client {
@@ -92,17 +22,11 @@ interface Client {
   readonly charge: RequestContext['charge'];
 }
 
-const API_VERSIONS_KEY = 18;
 /**
  * From the response to a failed login to the end of its connection. kafka-python drops a response
  * that comes with the end.
  */
 const LINGER_MS = 100;
-const NO_HEADER: RequestHeader = { apiKey: -1, apiVersion: 0, correlationId: 0 };
-/** The limits are checked this many times within the shortest of them. */
-const CHECKS_PER_LIMIT = 4;
-/** How long a response may stay unread while memory is short, as other clients then wait for it. */
-const STALLED_WHILE_SHORT_MS = 5_000;
 
 /**
  * One connection of a Kafka client, without its socket: bytes in, bytes out.
@@ -119,14 +43,13 @@ export class Connection {
   readonly #intake: FrameIntake;
   readonly #login: ConnectionLogin;
   readonly #throttle: ConnectionThrottle;
+  readonly #timeouts: ConnectionTimeouts;
   /** In the order of arrival. The first `#begun` have started. */
   readonly #slots: Slot[] = [];
   #begun = 0;
   /** A request that waits for memory before it is decoded. */
-  #waiting: { readonly slot: Slot; readonly opened: OpenRequest } | null = null;
+  #waiting: OpenedSlot | null = null;
   #waitsForMemory = false;
-  /** Since when the next request has been waiting for memory; null if it is not. */
-  #fullSinceMs: number | null = null;
   /** Stands for this connection in the pool of unread requests. */
   readonly #unread = { destroy: () => this.#refuse('queued.max.request.bytes') };
   #isWireFull = false;
@@ -135,36 +58,30 @@ export class Connection {
    * Set when the client sent something that cannot be served. Nothing more is read, and the
    * connection ends once the earlier requests are answered.
    */
-  #refusal: { readonly reason: string; readonly detail: string; readonly lingers: boolean } | null =
-    null;
+  #refusal: (Refusal & { readonly lingers: boolean }) | null = null;
   #isStopping = false;
   /** The client has closed the connection: no more bytes come, and responses are dropped. */
   #isClientGone = false;
   /** Fires when no more responses can reach the client. */
   readonly #gone = new AbortController();
-  #goneSinceMs = Number.POSITIVE_INFINITY;
   #client: Client | undefined;
-  /** The number of responses that the operating system has not taken yet. */
-  #unsent = 0;
-  #timer: Timer | null = null;
   #linger: Timer | undefined;
-  #activeMs: number;
-  #frameSinceMs: number;
-  #unsentSinceMs: number;
 
   constructor(wire: Wire, deps: ConnectionDeps) {
     this.#wire = wire;
     this.#deps = deps;
     this.#intake = new FrameIntake(deps.config.maxRequestBytes, deps.broker.memory);
-    const nowMs = deps.clock.monotonicMs();
-    this.#activeMs = nowMs;
-    this.#frameSinceMs = nowMs;
-    this.#unsentSinceMs = nowMs;
-    this.#watch();
+    this.#timeouts = new ConnectionTimeouts(deps, {
+      isThrottled: () => this.#throttle.isOn,
+      hasRequests: () => this.#slots.length > 0,
+      isInFrame: () => this.isInFrame,
+      end: (limit) => this.#refuse(limit),
+    });
     const { clock, timers, config, broker, peer: host, encryption } = deps;
-    this.#throttle = new ConnectionThrottle(broker.quotas, { clock, timers }, () =>
-      this.#throttleEnded(),
-    );
+    this.#throttle = new ConnectionThrottle(broker.quotas, { clock, timers }, () => {
+      this.#timeouts.throttleEnded();
+      this.#advance();
+    });
     this.#login = new ConnectionLogin({
       clock,
       timers,
@@ -191,7 +108,7 @@ export class Connection {
 
   data(bytes: Uint8Array): void {
     if (this.#isClosed) return;
-    if (!this.#intake.isInFrame) this.#frameSinceMs = this.#deps.clock.monotonicMs();
+    if (!this.#intake.isInFrame) this.#timeouts.restartFrame();
     this.#intake.push(bytes);
     // The intake holds one chunk at a time, so the socket pauses until this one is used up. Node
     // buffers a little of what arrives meanwhile.
@@ -219,7 +136,7 @@ export class Connection {
   /** The socket can take more bytes again. */
   drained(): void {
     this.#isWireFull = false;
-    this.#restartFrameClock();
+    this.#timeouts.restartFrame();
     this.#proceed();
   }
 
@@ -237,7 +154,7 @@ export class Connection {
   closed(): void {
     if (this.#isClosed || this.#isClientGone) return;
     this.#isClientGone = true;
-    this.#goneSinceMs = this.#deps.clock.monotonicMs();
+    this.#timeouts.clientGone();
     this.#isWireFull = false;
     this.#gone.abort(CALLER_GONE);
     for (const slot of this.#slots) callAll(slot.onClosed);
@@ -264,7 +181,7 @@ export class Connection {
           this.#waitForMemory();
           return;
         }
-        this.#fullSinceMs = null;
+        this.#timeouts.gotMemory();
         slot.heldBytes += opened.heapBytes;
         this.#waiting = null;
         slot.run = this.#decode(slot, opened);
@@ -278,7 +195,7 @@ export class Connection {
         this.#waitForMemory();
         return;
       }
-      this.#fullSinceMs = null;
+      this.#timeouts.gotMemory();
       if (frame === 'more') {
         if (!this.#isClientGone) this.#wire.resume();
         else if (this.#slots.length === 0) this.#close(false);
@@ -315,20 +232,7 @@ export class Connection {
       return;
     }
     this.#waitsForMemory = true;
-    this.#fullSinceMs ??= this.#deps.clock.monotonicMs();
-  }
-
-  /** The time for which the client had to wait counts toward no limit. */
-  #throttleEnded(): void {
-    this.#activeMs = this.#deps.clock.monotonicMs();
-    this.#fullSinceMs &&= this.#activeMs;
-    this.#restartFrameClock();
-    this.#advance();
-  }
-
-  /** The client could not send while its responses were due, so that time does not count. */
-  #restartFrameClock(): void {
-    this.#frameSinceMs = this.#deps.clock.monotonicMs();
+    this.#timeouts.waitsForMemory();
   }
 
   /**
@@ -346,69 +250,20 @@ export class Connection {
    * Reads the header of a request. The loop in `#takeFrames` then gets memory for it, decodes it
    * and starts it.
    */
-  #open({ bytes, heldBytes }: Frame): void {
-    const nowMs = this.#deps.clock.monotonicMs();
-    this.#activeMs = nowMs;
-    this.#frameSinceMs = nowMs;
+  #open(frame: Frame): void {
+    this.#timeouts.noteActivity();
+    this.#timeouts.restartFrame();
     try {
-      if (this.#login.expectsRawMessage) {
-        this.#enqueue(rawSaslMessage, NO_HEADER, '', 0, bytes, heldBytes);
-        return;
+      const request = openRequest(frame, this.#deps.apis, this.#login);
+      if ('slot' in request) this.#waiting = request;
+      else {
+        this.#deps.broker.memory.give(frame.heldBytes);
+        this.#refuseAfterResponses(request.reason, request.detail);
       }
-      const reader = new ByteReader(bytes);
-      const header = readRequestHeader(reader);
-      const api = this.#deps.apis.get(header.apiKey);
-      const isVersionRequest = header.apiKey === API_VERSIONS_KEY;
-      const isServed = api !== undefined && includes(api.versions, header.apiVersion);
-      if (api === undefined || (!isServed && !isVersionRequest)) {
-        const what = `version ${header.apiVersion} of API ${header.apiKey}`;
-        this.#deps.broker.memory.give(heldBytes);
-        this.#refuseAfterResponses(
-          'version not served',
-          `${what}; ApiVersions says what is served`,
-        );
-        return;
-      }
-      const objection = this.#login.objectionTo(api);
-      if (objection !== undefined) {
-        this.#deps.broker.memory.give(heldBytes);
-        this.#refuseAfterResponses('no login', objection);
-        return;
-      }
-      // ApiVersions in an unknown version is answered in version 0, with the versions that are
-      // served (KIP-511).
-      const version = isServed ? header.apiVersion : 0;
-      const clientId = isServed ? readClientId(reader, includes(api.flexible, version)) : '';
-      const body = isServed ? bytes.subarray(reader.position) : new Uint8Array(0);
-      this.#enqueue(api, header, clientId, version, body, heldBytes);
     } catch (error) {
-      this.#deps.broker.memory.give(heldBytes);
+      this.#deps.broker.memory.give(frame.heldBytes);
       throw error;
     }
-  }
-
-  #enqueue(
-    api: Api,
-    header: RequestHeader,
-    clientId: string,
-    version: number,
-    body: Uint8Array,
-    heldBytes: number,
-  ): void {
-    const opened = api.open(body, version);
-    const slot: Slot = {
-      api,
-      header,
-      clientId,
-      version,
-      run: null,
-      heldBytes,
-      response: undefined,
-      refusal: null,
-      onSent: [],
-      onClosed: [],
-    };
-    this.#waiting = { slot, opened };
   }
 
   /** Starts every request that may start now. */
@@ -442,7 +297,7 @@ export class Connection {
     try {
       const respond = await run(this.#contextOf(slot));
       if (this.#isClosed) return;
-      slot.response = respond === null ? null : this.#frameOf(slot, respond);
+      slot.response = respond === null ? null : frameOf(slot, respond);
       this.#send();
     } catch (error) {
       this.#fail(slot.api.name, error);
@@ -508,26 +363,18 @@ export class Connection {
     };
   }
 
-  #frameOf({ api, header, version }: Slot, respond: (writer: FrameWriter) => void): Uint8Array[] {
-    const writer = new FrameWriter();
-    const isFlexible = api.hasFlexibleHeader && includes(api.flexible, version);
-    if (header !== NO_HEADER) writeResponseHeader(writer, header.correlationId, isFlexible);
-    respond(writer);
-    return writer.finish();
-  }
-
   /** Sends the responses that are next in request order. */
   #send(): void {
     while (this.#slots[0]?.response !== undefined && !this.#isClosed) {
       const slot = this.#slots.shift()!;
       this.#begun--;
-      this.#activeMs = this.#deps.clock.monotonicMs();
+      this.#timeouts.noteActivity();
       if (slot.response === null || this.#isClientGone) this.#finish(slot);
       else this.#write(slot, slot.response!);
       if (slot.refusal !== null) this.#refuse(slot.refusal);
     }
     if (this.#isClosed) return;
-    this.#restartFrameClock();
+    this.#timeouts.restartFrame();
     // Other connections are served first. Otherwise a long run of requests that are answered at
     // once could block them for seconds.
     const hasMore = this.#begun < this.#slots.length || this.#intake.restBytes > 0;
@@ -549,18 +396,16 @@ export class Connection {
     memory.give(slot.heldBytes);
     slot.heldBytes = totalLength(pieces);
     const hasCapacity = memory.hold(slot.heldBytes);
-    if (this.#unsent === 0) this.#unsentSinceMs = this.#activeMs;
-    this.#unsent++;
+    this.#timeouts.responseWritten();
     const takesMore = this.#wire.write(pieces, () => {
-      this.#unsent--;
-      this.#unsentSinceMs = this.#deps.clock.monotonicMs();
+      this.#timeouts.responseSent();
       this.#finish(slot);
       this.#endAfterResponses();
     });
     if (takesMore) return;
     this.#isWireFull = true;
     // Without capacity, the memory budget is full of responses that clients do not read.
-    if (hasCapacity) this.#watch();
+    if (hasCapacity) this.#timeouts.watch();
     else this.#refuse('queued.max.request.bytes');
   }
 
@@ -568,37 +413,6 @@ export class Connection {
     this.#deps.broker.memory.give(slot.heldBytes);
     slot.heldBytes = 0;
     callAll(slot.onSent);
-  }
-
-  #watch(): void {
-    if (this.#isClosed) return;
-    const { connectionIdleMs, requestTimeoutMs, stalledReaderMs } = this.#deps.config;
-    const unreadMs = this.#unsent > 0 ? STALLED_WHILE_SHORT_MS : Number.POSITIVE_INFINITY;
-    const shortestMs = Math.min(connectionIdleMs, requestTimeoutMs, stalledReaderMs, unreadMs);
-    this.#timer?.cancel();
-    this.#timer = this.#deps.timers.after(Math.ceil(shortestMs / CHECKS_PER_LIMIT), () => {
-      const limit = this.#exceeded(this.#deps.clock.monotonicMs());
-      if (limit === null) this.#watch();
-      else this.#refuse(limit);
-    });
-  }
-
-  #exceeded(nowMs: number): string | null {
-    const { connectionIdleMs, requestTimeoutMs, stalledReaderMs } = this.#deps.config;
-    if (this.#unsent > 0) {
-      const isShort = !this.#deps.broker.memory.hasCapacity;
-      const limitMs = isShort ? Math.min(STALLED_WHILE_SHORT_MS, stalledReaderMs) : stalledReaderMs;
-      return nowMs - this.#unsentSinceMs >= limitMs ? 'kafka.stalled.reader.ms' : null;
-    }
-    // Nobody waits for the requests of a client that has gone, and they hold memory.
-    if (this.#throttle.isOn)
-      return nowMs - this.#goneSinceMs >= requestTimeoutMs ? 'kafka.request.timeout.ms' : null;
-    if (this.#slots.length > 0) return null;
-    if (this.#intake.isInFrame || this.#fullSinceMs !== null) {
-      const sinceMs = this.#fullSinceMs ?? this.#frameSinceMs;
-      return nowMs - sinceMs >= requestTimeoutMs ? 'kafka.request.timeout.ms' : null;
-    }
-    return nowMs - this.#activeMs >= connectionIdleMs ? 'kafka.connections.max.idle.ms' : null;
   }
 
   /**
@@ -612,7 +426,7 @@ export class Connection {
   }
 
   #endAfterResponses(): void {
-    if (this.#refusal === null || this.#slots.length > 0 || this.#unsent > 0) return;
+    if (this.#refusal === null || this.#slots.length > 0 || this.#timeouts.hasUnsent) return;
     const { reason, detail, lingers } = this.#refusal;
     if (lingers)
       this.#linger ??= this.#deps.timers.after(LINGER_MS, () => this.#refuse(reason, detail));
@@ -630,7 +444,7 @@ export class Connection {
     this.#isClosed = true;
     this.#gone.abort(CALLER_GONE);
     const { memory } = this.#deps.broker;
-    this.#timer?.cancel();
+    this.#timeouts.stop();
     this.#linger?.cancel();
     this.#login.stop();
     this.#throttle.stop();

@@ -1,7 +1,8 @@
 import type { Clock, Timers } from '../env/ports.ts';
 import { ANONYMOUS } from '../model/caller.ts';
 import { servedApis } from './api-table.ts';
-import { type ApiTable, Connection, type Encryption, type Wire } from './connection.ts';
+import { Connection } from './connection.ts';
+import type { ApiTable, Encryption, Wire } from './connection-ports.ts';
 import type { ListenerFacts } from './request-context.ts';
 import { SocketTurns } from './socket-turns.ts';
 import { Speakers } from './speakers.ts';

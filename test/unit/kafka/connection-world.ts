@@ -1,7 +1,8 @@
 import { parseSettings } from '../../../src/config/parse-settings.ts';
 import { type Api, type ApiSchema, api } from '../../../src/kafka/api.ts';
 import { servedApis } from '../../../src/kafka/api-table.ts';
-import { type ApiTable, Connection, type ConnectionDeps } from '../../../src/kafka/connection.ts';
+import { Connection } from '../../../src/kafka/connection.ts';
+import type { ApiTable, ConnectionDeps } from '../../../src/kafka/connection-ports.ts';
 import { int32, type MessageOf, string } from '../../../src/kafka/fields.ts';
 import { kafkaSettings } from '../../../src/kafka/kafka-config.ts';
 import type { RequestContext } from '../../../src/kafka/request-context.ts';

@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import type { ConnectionDeps } from '../../../src/kafka/connection.ts';
+import type { ConnectionDeps } from '../../../src/kafka/connection-ports.ts';
 import type { Grant } from '../../../src/model/grants.ts';
 import { accessWorld } from '../../support/access-world.ts';
 import type { Message } from '../../support/kafka-messages.ts';

@@ -1,4 +1,4 @@
-import type { Wire } from '../../../src/kafka/connection.ts';
+import type { Wire } from '../../../src/kafka/connection-ports.ts';
 
 /** The socket below a connection, as a test holds it in its hands. */
 export class TwinWire implements Wire {

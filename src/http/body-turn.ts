@@ -51,7 +51,6 @@ export class BodyTurn implements Arrival, UnreadMessages {
       return false;
     }
     if (this.#movedBytes === 0) return true;
-    pool?.release(this);
     const fits = charge.tryHold(this.#movedBytes);
     this.#movedBytes = 0;
     if (!fits) refuse();
@@ -65,6 +64,8 @@ export class BodyTurn implements Arrival, UnreadMessages {
 
   resume(): void {
     this.#isStalled = false;
+    // At once: it is the oldest in the pool, so the next newcomer would push it out.
+    this.#deps.pool?.release(this);
     this.#deps.request.resume();
   }
 

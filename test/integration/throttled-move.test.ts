@@ -23,7 +23,7 @@ test('a move is shown while its new replica copies records at the rate that is s
     // They are asked at the same time, and one of them may see the move before the other.
     return /records, [1-9]\d? %/.test(text) && JSON.parse(json)[0].copying.length > 0;
   });
-  expect(text).toMatch(new RegExp(`\\+${added} -\\d +${added}: \\d+ of 20 records, \\d+ %\n`));
+  expect(text).toMatch(new RegExp(`\\+${added} -\\d +${added}: \\d+ of 20 records, \\d+ % +yes\n`));
   expect(JSON.parse(json)[0].copying).toMatchObject([{ nodeId: added, totalRecords: 20 }]);
 
   expect(await moved).toMatchObject({

@@ -42,6 +42,7 @@ export function addPartition(program: Command, context: CommandContext): void {
       const held = await heldStableOffsets(admin, signal);
       const stableOf = (each: TopicPartition) => held.get(partitionName(each));
       const isHeld = shown.some((each) => stableOf(each) !== undefined);
+      const hasPins = shown.some(({ isPinned }) => isPinned);
       const rows = shown.map((each) => [
         each.topic,
         each.partition,
@@ -51,11 +52,14 @@ export function addPartition(program: Command, context: CommandContext): void {
         moveOf(each),
         copyingOf(each).map(formatCopying).join('; '),
         ...(isHeld ? [stableOf(each) ?? '-'] : []),
+        ...(hasPins ? [each.isPinned ? 'yes' : 'no'] : []),
       ]);
       const head = ['TOPIC', 'PARTITION', 'LEADER', 'REPLICAS', 'IN-SYNC', 'MOVE', 'COPIED'];
+      if (isHeld) head.push('STABLE');
+      if (hasPins) head.push('PINNED');
       return {
         json: shown.map((each) => ({ ...each, copying: copyingOf(each), stable: stableOf(each) })),
-        text: formatColumns(isHeld ? [...head, 'STABLE'] : head, rows),
+        text: formatColumns(head, rows),
         outcomes: described,
       };
     }),
@@ -259,5 +263,9 @@ function formatCopying({ nodeId, copiedRecords, totalRecords }: CopyingReplica):
 }
 
 /** `+4 -1`: the replicas that a move adds and removes. */
-const moveOf = ({ addingIds, removingIds }: PartitionDescription): string =>
-  [...addingIds.map((id) => `+${id}`), ...removingIds.map((id) => `-${id}`)].join(' ');
+const moveOf = ({ addingIds, removingIds, isMovingAutomatically }: PartitionDescription): string =>
+  [
+    ...addingIds.map((id) => `+${id}`),
+    ...removingIds.map((id) => `-${id}`),
+    ...(isMovingAutomatically ? ['(automatic)'] : []),
+  ].join(' ');

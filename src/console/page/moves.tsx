@@ -25,6 +25,7 @@ export const rebalance: Action = {
 const columns: readonly Column<PartitionState & Progress>[] = [
   topicColumn,
   ...partitionColumns,
+  { name: 'Begun', value: (row) => (row.isMovingAutomatically ? 'automatically' : 'on request') },
   {
     name: 'Copied',
     cell: ({ copiedRecords, totalRecords }) =>

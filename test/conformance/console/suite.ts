@@ -543,6 +543,7 @@ export const consoleSuite: Suite<Scenes> = {
         await see(row(page.getByRole('dialog'), 'lopsided-'), '1.9 MiB');
         await confirm(page, 'Began to move');
         await row(card(page, 'Moves'), 'lopsided').getByRole('progressbar').first().waitFor();
+        await see(row(card(page, 'Moves'), 'lopsided'), 'on request');
         await click(page, 'Cancel moves');
         await confirm(page, 'Cancelled');
         await card(page, 'Moves').waitFor({ state: 'detached' });

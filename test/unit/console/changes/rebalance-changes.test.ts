@@ -39,3 +39,20 @@ test('a rebalance shows its plan and its progress, and can be cancelled and begu
     brokers: [{}, {}, {}, { replicas: 2 }],
   });
 });
+
+test('automatic moves are shown as such, and do not block a rebalance', async () => {
+  const { call, make, preview, pass, cluster, context } = await consoleWorld([1, 2, 3]);
+  const producer = context.session.client.producer({ compression: 'none' });
+  for (let at = 0; at < 120; at++)
+    await cluster.run(
+      producer.send({ topic: 't', partition: at % 3, value: Buffer.alloc(50_000) }),
+    );
+  await make('setBrokerSetting', { name: 'reassignment.throttled.rate', value: '1KiB' });
+  await make('setBrokerSetting', { name: 'cluster.repair', value: 'balance' });
+  await cluster.run(cluster.start(4));
+  await pass(70_000);
+  const { moves } = await call('cluster', {});
+  expect(moves.partitions).toMatchObject(Array(2).fill({ isMovingAutomatically: true }));
+  await cluster.run(cluster.start(5));
+  expect((await preview('rebalance', {})).summary).toMatch(/^Changes /);
+});

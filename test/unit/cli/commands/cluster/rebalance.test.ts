@@ -113,6 +113,19 @@ test('a rate slows the moves, which can be cancelled, or followed again with ano
   );
 });
 
+test('partition describe marks automatic moves, and partitions that are pinned', async () => {
+  const { cli, pass, partitions } = await slowWorld();
+  const described = async () => (await cli('partition describe t')).stdout;
+  expect(await described()).not.toContain('PINNED');
+  const { replicaIds } = (await partitions())[0];
+  expect((await cli(`partition reassign t 0 ${replicaIds}`)).code).toBe(0);
+  await cli('config set reassignment.throttled.rate=1KiB cluster.repair=balance');
+  await pass(70_000);
+  expect(await described()).toMatch(
+    /PINNED\nt +0 [^+]* yes\nt +1 .* \+4 -\d \(automatic\) .* no\n/,
+  );
+});
+
 test('a rate is set also if nothing has to move', async () => {
   const { cli, run, admin } = await world(3, 0);
   const rateAfter = async (line: string) => {

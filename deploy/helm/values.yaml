@@ -6,7 +6,7 @@ image:
   # Such as [{name: registry}].
   pullSecrets: []
 
-# Nodes. Drain the last one before you lower this, and remove it afterwards.
+# Nodes. Before you lower this, run `varve broker drain` with the highest ids, and `varve broker remove` afterwards.
 replicas: 3
 # So many of the first nodes form the cluster. Later, use `varve quorum add-voter`.
 voters: 3

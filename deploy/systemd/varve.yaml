@@ -9,6 +9,8 @@ kafka.advertised.listeners: SSL://varve-1.example.com:9092
 
 # The same on all nodes.
 controller.quorum.voters: 1@varve-1.example.com:9093,2@varve-2.example.com:9093,3@varve-3.example.com:9093
+# Besides repairing the cluster, the controller fills new nodes and relieves full disks.
+cluster.repair: balance
 
 peer.listener: 0.0.0.0:9093
 peer.tls.cert.file: /etc/varve/peer/tls.crt

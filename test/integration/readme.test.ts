@@ -116,6 +116,22 @@ test('a deleted topic comes back as the manual says, also when a producer has ta
   expect(stdout).toMatch(/\nold\nnew\n$/);
 });
 
+test('balancing is turned on, and repair off, as the manual says', async () => {
+  const script = `
+    set -euo pipefail
+    varve() { "${process.execPath}" "${entryOf('cli')}" "$@"; }
+    ${example('src/manual/operating/repair.md', 'Automatic repair and balancing')}
+    varve config show | grep '^cluster.repair '
+    ${example('src/manual/operating/repair.md', 'Stop it')}
+    varve config show | grep '^cluster.repair '`;
+  const env = { ...process.env, VARVE_BROKERS: broker.address };
+  const { code, stdout, stderr } = await finished(
+    spawn('bash', ['--norc', '-c', script], { env, stdio: ['ignore', 'pipe', 'pipe'] }),
+  );
+  expect(code, stderr).toBe(0);
+  expect(stdout).toMatch(/^cluster\.repair +balance\b.*^cluster\.repair +off\b/ms);
+});
+
 test('the commands can be typed one after another', async () => {
   const commands = example('src/manual/guides/command-line.md', 'Use the command line').replaceAll(
     'varve-data/node-1',

@@ -158,6 +158,7 @@ Then do one of these for each other node (${otherBrokerIds.join(', ')}):
 - It has its disk: run "varve quorum rejoin DIR --cluster-id=${clusterId}" there, and start it.
 - Its disk is lost: run "varve broker replace ID", and start it with an empty folder.
 Last, give the voters their votes again: "varve quorum add-voter ID".
+From metadata version 8 on, cluster.repair is now off. When all nodes are back or replaced, set it to restore or balance.
 `;
 
 function list(names: readonly string[]): string {

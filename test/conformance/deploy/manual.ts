@@ -88,11 +88,17 @@ export const manualSuite: Suite<Site> = {
       await start(site, 3);
       deepStrictEqual(await voters(site), FIRST);
     },
+    'replace a disk without a command': async (site) => {
+      await site.cluster.node(2).kill();
+      rmSync(site.cluster.dataDir(2), { recursive: true });
+      await start(site, 2);
+      deepStrictEqual(await voters(site), FIRST);
+    },
     'use two new brokers, and give them up again': async (site) => {
       const { cluster, client } = site;
       const admin = client.admin();
       const expectEven = async (ids: readonly number[]) => {
-        const steps = example('src/manual/operating/rebalance.md', 'Use a new broker');
+        const steps = example('src/manual/operating/rebalance.md', 'Rebalance by hand');
         for (const line of steps.trim().split('\n')) await enter(site, line);
         const all = (await admin.describeTopics([])).flatMap(({ partitions }) => partitions);
         for (const held of [
@@ -109,10 +115,10 @@ export const manualSuite: Suite<Site> = {
         await start(site, fresh);
       }
       await expectEven([...FIRST, 7, 8]);
-      for (const fresh of [7, 8]) {
-        await enter(site, `varve broker drain ${fresh}`);
-        strictEqual(await cluster.node(fresh).stop(), 0);
-        await enter(site, `varve broker remove ${fresh}`);
+      const steps = example('src/manual/operating/move.md', 'Shrink a cluster');
+      for (const line of steps.trim().split('\n')) {
+        if (line !== '# stop nodes 7 and 8') await enter(site, line);
+        else for (const id of [7, 8]) strictEqual(await cluster.node(id).stop(), 0);
       }
       await expectEven(FIRST);
     },

@@ -257,6 +257,7 @@ const describeTopic = (topic: TopicView): messages.TopicDescription => ({
       offlineIds: offline,
       minInSync,
       ...(marks?.isPinned && { isPinned: true }),
+      ...(marks?.heldFor.length ? { isHeld: true } : {}),
       ...(marks?.isAutomatic && { isMovingAutomatically: true }),
     };
   }),

@@ -47,7 +47,12 @@ import type {
 } from './metadata-records.ts';
 import { QUEUE_STATE_TOPIC, type QueueImage } from './queues.ts';
 import { RemovedTopics } from './removed-topics.ts';
-import { type PartitionMarks, type RepairState, withCurrentMarks, withMarks } from './repair.ts';
+import {
+  type PartitionMarks,
+  type RepairState,
+  withCurrentMarks,
+  withMarks,
+} from './repair-state.ts';
 import { type SnapshotTableRecord, withSnapshotTable } from './snapshot-tables.ts';
 import type { Standby } from './standby.ts';
 import { afterPurge, noTiers, replayTier, type TierImage, tierRecords } from './tiers.ts';

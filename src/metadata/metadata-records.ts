@@ -4,7 +4,7 @@ import type { QueueFilter } from '../model/queue-filter.ts';
 import type { TopicKind } from '../model/topic-kinds.ts';
 import type { AccessRecord } from './access.ts';
 import type { BackupRecord, RestoreEpochRecord, TopicRestoreRecord } from './backups.ts';
-import type { PartitionMarksRecord, RepairStateRecord } from './repair.ts';
+import type { PartitionMarksRecord, RepairStateRecord } from './repair-state.ts';
 import type { SnapshotTableRecord } from './snapshot-tables.ts';
 import type { StandbyRecord } from './standby.ts';
 import type { TierRecord } from './tiers.ts';

@@ -20,7 +20,8 @@ export function* exchangeReplicas(layout: Layout): Planning {
   const held = new Map(open.map((broker) => [broker, new Set<Partition>()]));
   for (const { partitions } of layout.topics)
     for (const partition of partitions)
-      for (const broker of partition.replicas) yield void held.get(broker)?.add(partition);
+      for (const broker of partition.isFixed ? [] : partition.replicas)
+        yield void held.get(broker)?.add(partition);
   const mean = open.reduce((sum, { bytes }) => sum + bytes, 0) / open.length;
   const isUneven = (from: Broker, to: Broker): boolean =>
     from.bytes - to.bytes > Math.max(MIN_GAP_BYTES, TOLERANCE * mean) &&

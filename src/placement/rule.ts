@@ -84,5 +84,5 @@ export function placeNew(
   // The followers take turns as the first, so that several share the work of a leader that fails.
   const followers = chosen.filter((each) => each !== leader);
   followers.push(...followers.splice(0, leader!.leaders % Math.max(1, followers.length)));
-  partition.assign([leader!, ...followers]);
+  partition.assign([leader!, ...followers.sort((a, b) => unfit(a) - unfit(b))]);
 }

@@ -17,7 +17,7 @@ import {
 } from '../metadata/image.ts';
 import { changedTopics } from '../metadata/image-delta.ts';
 import { lastUncleanEpoch } from '../metadata/recovery-gaps.ts';
-import { marksOf } from '../metadata/repair.ts';
+import { marksOf } from '../metadata/repair-state.ts';
 import { STANDBY_ADVICE } from '../metadata/standby.ts';
 import { pointerOf } from '../metadata/tiers.ts';
 import { minInSyncOf } from '../metadata/topic-safety.ts';

@@ -107,6 +107,7 @@ const introduction = fc.record({
   address: text,
   seen: members,
   processId: fc.string(),
+  freeBytes: fc.maxSafeNat(),
   formed: fc.option(formed, { nil: undefined }),
 });
 const request = fc.record({ introduction, wantsToJoin: bool });

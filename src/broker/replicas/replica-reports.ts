@@ -2,7 +2,7 @@ import type { MetadataReplica } from '../../controller/metadata-replica.ts';
 import { withTimeout } from '../../env/abortable.ts';
 import type { Timers } from '../../env/ports.ts';
 import type { LogDirectory } from '../../log/log-directory.ts';
-import { marksOf } from '../../metadata/repair.ts';
+import { marksOf } from '../../metadata/repair-state.ts';
 import { diskSizeOf } from '../../model/disk-report.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { DamagedReplica } from '../../model/ids.ts';

@@ -2,8 +2,8 @@ import type { Command } from 'commander';
 import { listPartitions } from '../../client/admin/partitions.ts';
 import { stateOf } from '../../client/health/observed.ts';
 import { changesText, headlineOf } from '../../model/event-text.ts';
-import { REPAIR_LEVEL } from '../../model/features.ts';
 import { printable } from '../../model/printable.ts';
+import { repairNews } from '../../operations/automatic-repair.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { withClient } from '../cluster/connection.ts';
@@ -18,10 +18,6 @@ const UPGRADE_HELP = `
 To upgrade, stop, update and start one node after the other, then run this once. After that no older
 version can join. Topics keep the replicas that they have.`;
 
-const REPAIR_NEWS = `From this version on the controller refills a node that returns with an empty disk, and rebuilds the replicas and the
-vote of a node that is away for 15 minutes (cluster.repair.delay.ms). "varve config set cluster.repair=off" stops that.
-`;
-
 export function addCluster(program: Command, context: CommandContext): void {
   const noun = addNoun(program, 'cluster', 'about the cluster');
   const upgrade = noun
@@ -34,13 +30,15 @@ export function addCluster(program: Command, context: CommandContext): void {
     await withAdmin(context, options, async (admin, { signal }) => {
       const upgraded = await admin.upgradeCluster({ signal, validateOnly });
       const { previousVersion: from, metadataVersion: to } = upgraded;
+      const news = repairNews(from, to);
+      if (news !== undefined) context.errors.tell(`note: ${news}\n`);
       const done = validateOnly ? 'could be upgraded' : 'is upgraded';
       return {
         json: upgraded,
         text:
           from === to
             ? `the cluster is up to date: metadata version ${to}\n`
-            : `the cluster ${done} from metadata version ${from} to ${to}\n${from < REPAIR_LEVEL && to >= REPAIR_LEVEL ? REPAIR_NEWS : ''}`,
+            : `the cluster ${done} from metadata version ${from} to ${to}\n`,
       };
     });
   });

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
+import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import type { QuorumDescription } from '../../client/main.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { SurvivorReport } from '../../server/storage/quorum-recovery.ts';
@@ -60,6 +61,10 @@ export function addQuorum(program: Command, context: CommandContext): void {
     .option('--force', 'also if those that answer are not a majority of the voters that remain');
   addAdminOptions(remove).action((nodeId, options) =>
     withAdmin(context, options, async (admin, { signal }) => {
+      const before = await orNothing(admin.describeQuorum({ ...BRIEFLY, signal }));
+      // The controller may have removed it already, but so a mistyped id would pass unnoticed.
+      if (before?.members.every((member) => member.nodeId !== nodeId))
+        context.errors.tell(`note: node ${nodeId} was no member of the quorum\n`);
       await admin.removeVoter(nodeId, { signal, force: options.force ?? false });
       return { json: { nodeId }, text: `node ${nodeId} is out of the quorum\n` };
     }),

@@ -14,6 +14,7 @@ export interface PlacedPartition extends TopicPartition {
   /** The preferred leader first. */
   readonly replicaIds: readonly number[];
   readonly bytes: number;
+  readonly isHeld?: boolean | undefined;
 }
 
 /** Does on a copy what `cluster.repair=balance` does step by step, and also evens out bytes. Pure. */
@@ -31,8 +32,11 @@ export function* planMoves(
   const partitions = new Map<PlacedPartition, Partition>();
   for (const ofTopic of Map.groupBy(placed, ({ topic }) => topic).values()) {
     const topic = layout.addTopic();
-    for (const each of ofTopic)
-      yield void partitions.set(each, layout.addPartition(topic, each.replicaIds, each.bytes));
+    for (const each of ofTopic) {
+      const partition = layout.addPartition(topic, each.replicaIds, each.bytes);
+      partition.isFixed = each.isHeld === true;
+      yield void partitions.set(each, partition);
+    }
   }
   const loadOf = ({ nodeId }: Site): BrokerLoad => {
     const { replicas, leaders, bytes } = layout.broker(nodeId);

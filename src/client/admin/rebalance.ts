@@ -62,7 +62,8 @@ export async function planRebalance(
   const placed = partitions.flatMap((each, at) => {
     const { topic, partition } = each;
     const { error, sizeBytes: bytes } = sizes[at]!;
-    if (error === undefined) return { topic, partition, replicaIds: targetIdsOf(each), bytes };
+    if (error === undefined)
+      return { topic, partition, replicaIds: targetIdsOf(each), bytes, isHeld: each.isHeld };
     if (isDeleted(error)) return [];
     throw error;
   });

@@ -71,6 +71,11 @@ export interface PartitionDescription {
   readonly isPinned?: boolean | undefined;
   /** Present if the controller has begun its unfinished move by itself. */
   readonly isMovingAutomatically?: boolean | undefined;
+  /**
+   * Present while a replica that is out of sync may have acknowledged records which the leader lacks.
+   * Neither repair nor a rebalance moves it then.
+   */
+  readonly isHeld?: boolean | undefined;
 }
 
 /** A topic with its partitions. */

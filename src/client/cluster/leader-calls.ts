@@ -37,6 +37,15 @@ export const partsOf = <T>(items: readonly T[]): T[][] =>
 /** A node that takes longer may no longer lead, so the metadata is refreshed. */
 const ATTEMPT_TIMEOUT_MS = 5000;
 
+/** The leader of a new partition may hear of it later than the broker that has named it. */
+const LAG_MS = 2_000;
+
+const isUnknown = ({
+  error,
+}: {
+  readonly error?: { readonly name: string } | undefined;
+}): boolean => error?.name === 'UNKNOWN_TOPIC_OR_PARTITION';
+
 /**
  * Calls that only partition leaders can answer. Each leader gets its own partitions, and any broker
  * gets those whose leader is unknown.
@@ -108,7 +117,8 @@ export class LeaderCalls {
           again.push(at);
         } else {
           responses[at] = response;
-          if (!isFinal(response, waited)) again.push(at);
+          const mayLag = waitedMs < LAG_MS && this.#leaderOf(items[at]!) !== undefined;
+          if ((mayLag && isUnknown(response)) || !isFinal(response, waited)) again.push(at);
         }
       }
       if (again.length === 0 || isOver) return responses;

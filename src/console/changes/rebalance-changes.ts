@@ -1,6 +1,7 @@
 import * as v from 'valibot';
 import { describesAll } from '../../client/admin/describes-all.ts';
 import { counted, sizeText } from '../../model/quantities.ts';
+import { BALANCING_ENDED, endBalancing } from '../../operations/automatic-repair.ts';
 import {
   copiedBytesOf,
   loadCells,
@@ -47,9 +48,12 @@ export const rebalanceChanges: Readonly<Record<RebalanceChange, Change>> = {
   cancelMoves: change({}, async (_, { admin }) => {
     await admin.reassignPartitions({}, DRY_RUN);
     return {
-      summary: 'Takes back all unfinished moves, whoever has begun them. Finished moves stay.',
-      apply: async () =>
-        `Cancelled ${counted(succeeded(await admin.cancelMoves()).length, 'move')}.`,
+      summary:
+        'Takes back all unfinished moves, whoever has begun them, and ends automatic balancing. Finished moves stay.',
+      apply: async () => {
+        const note = (await endBalancing(admin)) ? ` ${BALANCING_ENDED}.` : '';
+        return `Cancelled ${counted(succeeded(await admin.cancelMoves()).length, 'move')}.${note}`;
+      },
     };
   }),
 };

@@ -7,7 +7,8 @@ import {
 } from '../../metadata/image.ts';
 import type { ReplicaAssignment } from '../../metadata/metadata-records.ts';
 import { isMoving, targetOf } from '../../metadata/partition-health.ts';
-import { markRecords, type PartitionMarks } from '../../metadata/repair.ts';
+import { markRecords } from '../../metadata/repair.ts';
+import type { PartitionMarks } from '../../metadata/repair-state.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import { REPLICATION_LEVEL } from '../../model/features.ts';

@@ -1,5 +1,6 @@
 import { isActive, type MetadataImage } from '../../metadata/image.ts';
-import { marksOf, repairRecord } from '../../metadata/repair.ts';
+import { repairRecord } from '../../metadata/repair.ts';
+import { marksOf } from '../../metadata/repair-state.ts';
 import { ApiError } from '../../model/errors.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import { isCordoned } from '../brokers/cordon.ts';

@@ -1,6 +1,6 @@
 import type { PartitionImage, TopicImage } from '../../metadata/image.ts';
 import { targetOf } from '../../metadata/partition-health.ts';
-import { marksOf, type PartitionMarks } from '../../metadata/repair.ts';
+import { marksOf, type PartitionMarks } from '../../metadata/repair-state.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import type { Planning } from '../../placement/balance.ts';
 import type { Layout, Partition } from '../../placement/layout.ts';
@@ -35,7 +35,8 @@ export function* workspaceOf(situation: Situation): Planning<Workspace> {
         const copied = evidence?.reports.get(node)?.of(topic.topicId, index)?.bytes ?? 0;
         layout.broker(node).machine.incomingBytes += Math.max(0, placed.bytes - copied);
         // Nobody can say how much is still to come.
-        if (bytes === undefined && Number.isFinite(layout.broker(node).roomBytes)) layout.broker(node).takes = false;
+        if (bytes === undefined && Number.isFinite(layout.broker(node).roomBytes))
+          layout.broker(node).takes = false;
       }
       const marks = marksOf(topic, index);
       entries.push({ topic, index, state, marks, isServed: bytes !== undefined, placed });

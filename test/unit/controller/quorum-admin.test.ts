@@ -87,13 +87,14 @@ test('a node that does not run, or lags behind, is no voter after a while, and t
   );
 });
 
-test('a voter and an observer are removed; one that is no member is refused', async () => {
+test('a voter and an observer are removed; a repetition changes nothing', async () => {
   const { cluster, admin, others } = await opened();
   await cluster.startObserver(4);
   await cluster.run(admin.removeVoter(others[0]!.id, false));
   await cluster.run(admin.removeVoter(nodeId(4), false));
   expect(membersOf(cluster)).toHaveLength(2);
-  expect(await failure(admin.removeVoter(nodeId(4), false))).toMatch(/^VOTER_NOT_FOUND: node 4/);
+  expect(await failure(admin.removeVoter(nodeId(4), false))).toBe('done');
+  expect(membersOf(cluster)).toHaveLength(2);
 });
 
 test('the last voter stays, whoever forces it', async () => {

@@ -41,6 +41,7 @@ test('a topic takes all settings of Kafka, and has the same defaults but one', a
     'copy.cutover': '',
     'copy.incomplete': 'false',
     'deduplication.window.ms': '0',
+    'witness.wait.ms': '-1',
   };
   expect((await described(KAFKA)).values).toEqual(all);
   expect((await described({})).values).toEqual({ ...all, 'min.insync.replicas': '2' });

@@ -59,7 +59,7 @@ test('a level from the future, or of a feature from there, is not worked with', 
   expect(level('other', 1)).toThrow(NewerFormatError);
   expect(level('metadata.version', 0)).toThrow(CorruptError);
   expect(level('metadata.version', 1)).toThrow(CorruptError);
-  const newer = bytesOf(`0002 0004 ${fields} ${details}`);
+  const newer = bytesOf(`0002 0005 ${fields} ${details}`);
   expect(() => decodeMetadataRecord(newer)).toThrow(NewerFormatError);
 });
 

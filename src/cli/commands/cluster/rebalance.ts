@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import { orNothing } from '../../../client/admin/briefly.ts';
 import { describesAll } from '../../../client/admin/describes-all.ts';
 import {
   isMovingOnRequest,
@@ -9,6 +8,7 @@ import {
 } from '../../../client/admin/partitions.ts';
 import type { Admin, RebalancePlan } from '../../../client/main.ts';
 import { counted, sizeText } from '../../../model/quantities.ts';
+import { BALANCING_ENDED, endBalancing } from '../../../operations/automatic-repair.ts';
 import {
   copiedBytesOf,
   loadCells,
@@ -26,7 +26,6 @@ import { pauseForCtrlC } from '../../warnings/warn-of-impact.ts';
 
 /** `--json` has all. */
 const MAX_SHOWN_MOVES = 100;
-const REPAIR_KEY = 'cluster.repair';
 
 export function addRebalance(noun: Command, context: CommandContext): void {
   const rebalance = noun
@@ -132,12 +131,7 @@ function planText(plan: RebalancePlan): string {
 }
 
 async function cancel(admin: Admin, { errors, signal }: CommandContext): Promise<CommandResult> {
-  // First, or the controller would begin its moves again.
-  const { entries = [] } = (await orNothing(admin.describeBrokerConfigs({ signal }))) ?? {};
-  if (entries.some(({ name, value }) => name === REPAIR_KEY && value === 'balance')) {
-    await admin.alterBrokerConfigs({ set: { [REPAIR_KEY]: 'restore' } }, { signal });
-    errors.tell(`note: ${REPAIR_KEY} was balance, and is restore now\n`);
-  }
+  if (await endBalancing(admin, { signal })) errors.tell(`note: ${BALANCING_ENDED}\n`);
   const cancelled = await admin.cancelMoves({ signal });
   throwIfAnyFailed(cancelled, errors);
   return {

@@ -11,8 +11,7 @@ test('the last voter stays, also by force', async () => {
   }
 });
 
-test('a node that is no member is not found', async () => {
+test('a node that is no member is out already, which a note says', async () => {
   const { code, stderr } = await run(['quorum', 'remove-voter', '7']);
-  expect(code).toBe(3);
-  expect(stderr).toMatch(/^varve: .*node 7 is not a member of the metadata quorum/);
+  expect([code, stderr]).toEqual([0, 'note: node 7 was no member of the quorum\n']);
 });

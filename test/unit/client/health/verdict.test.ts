@@ -127,7 +127,7 @@ test('a wait fails the command and holds back restarts, and both running nodes s
   await cluster.pass(10_000);
   expect(await command()).toMatchObject({
     code: 1,
-    stderr: expect.stringMatching(/^critical: t-0, t-1, t-2: .* node 2.*--unclean/),
+    stderr: expect.stringMatching(/^critical: t-0, t-1, t-2: .* node 2.*--without-witness/),
   });
   expect(elected.readiness).toMatchObject({ ready: true, waitingLeaders: 3 });
   expect(stale.readiness).toMatchObject({ ready: true, laggingReplicas: 3, waitingReplicas: 3 });

@@ -22,8 +22,8 @@ test('any node can be asked about the quorum, and to change it', async () => {
 test('the sentence of the leader comes through', async () => {
   const cluster = await ControllerCluster.started();
   const { forwarding: quorum } = cluster.other;
-  await expect(cluster.run(quorum.removeVoter(nodeId(9), false))).rejects.toThrow(
-    'node 9 is not a member of the metadata quorum',
+  await expect(cluster.run(quorum.transferLeadership(nodeId(9)))).rejects.toThrow(
+    'node 9 is not a voter of the metadata quorum',
   );
 });
 

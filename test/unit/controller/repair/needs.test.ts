@@ -1,12 +1,15 @@
 import { describe, expect, test } from 'vitest';
 import { reassignPartitions } from '../../../../src/controller/partitions/reassign-partitions.ts';
 import { topicByName } from '../../../../src/metadata/image.ts';
-import { holdRecords, marksOf } from '../../../../src/metadata/repair.ts';
+import { holdRecords } from '../../../../src/metadata/repair.ts';
+import { marksOf } from '../../../../src/metadata/repair-state.ts';
 import { GONE_MS, MINUTE_MS, RepairModel } from '../../../support/repair-model.ts';
 
 const causes = (model) => model.needs().map(({ cause }) => cause);
 const counts = (model) =>
-  [...model.nodes.keys()].map((id) => model.partitions.filter(({ replicas }) => replicas.includes(id)).length);
+  [...model.nodes.keys()].map(
+    (id) => model.partitions.filter(({ replicas }) => replicas.includes(id)).length,
+  );
 
 const assign = (model, topic, replicas, isPlanned = false) =>
   model.plan((plan) =>
@@ -40,12 +43,19 @@ describe('an empty disk', () => {
   test('is let in at once, and gets its vote back', async () => {
     const model = emptied(withTopic('abc', [1, 2, 3]), 3);
     expect(await model.step()).toBe('replace');
-    expect([model.broker(3).directoryId, model.isUp(3), model.voters]).toEqual(['d3+', true, [1, 2, 3]]);
+    expect([model.broker(3).directoryId, model.isUp(3), model.voters]).toEqual([
+      'd3+',
+      true,
+      [1, 2, 3],
+    ]);
   });
 
   test.each([
-    ['is the witness', (model) => (model.crash(2, 3), model.waiting.add('t'))],
-    ['has the only eligible replica', (model) => [1, 2, 3].map((id) => model.crash(id)) && model.start(1)],
+    ['is the witness', (model) => [model.crash(2, 3), model.waiting.add('t')]],
+    [
+      'has the only eligible replica',
+      (model) => [1, 2, 3].map((id) => model.crash(id)) && model.start(1),
+    ],
     ['has a leader that sends no report', (model) => model.silent.add(1)],
   ])('is never let in if the old one %s', async (_, harm) => {
     const model = withTopic('abc', [1, 2, 3]);
@@ -57,12 +67,19 @@ describe('an empty disk', () => {
 
   test.each([
     ['one other copy is in sync', (model) => model.topic('u', [2, 3]), 'only one other copy'],
-    ['it is at another address', (model) => Object.assign(model.nodes.get(3), { isElsewhere: true }), 'not at node3:9093'],
+    [
+      'it is at another address',
+      (model) => Object.assign(model.nodes.get(3), { isElsewhere: true }),
+      'not at node3:9093',
+    ],
   ])('waits until the old one is gone if %s', async (_, doubt, cause) => {
     const model = withTopic('abc', [1, 2, 3]);
     doubt(model);
     emptied(model, 3).nowMs += GONE_MS - 1;
-    expect([await model.step(), causes(model)]).toEqual([undefined, [expect.stringContaining(cause)]]);
+    expect([await model.step(), causes(model)]).toEqual([
+      undefined,
+      [expect.stringContaining(cause)],
+    ]);
     model.nowMs++;
     expect(await model.step()).toBe('replace');
   });
@@ -74,7 +91,10 @@ describe('an empty disk', () => {
     expect(await emptied(model, 3).step()).toBeUndefined();
     model.nodes.get(3).totalBytes = 2_000;
     model.observer.noteApplicant({ nodeId: 3, directoryId: 'twin', freeBytes: 0 });
-    expect([await model.step(), causes(model)]).toEqual([undefined, [expect.stringContaining('same id')]]);
+    expect([await model.step(), causes(model)]).toEqual([
+      undefined,
+      [expect.stringContaining('same id')],
+    ]);
     model.nowMs += 5_000;
     expect(await model.step()).toBe('replace');
   });
@@ -98,7 +118,9 @@ describe('a node that stays away', () => {
     expect(await model.step()).toBeUndefined();
     await model.settle();
     expect([model.targets('t'), model.voters]).toEqual(['124', [1, 2, 4]]);
-    expect(model.steps.map(({ kind }) => kind).join()).toBe('owe-vote,remove-voter,promote,settle-vote,move');
+    expect(model.steps.map(({ kind }) => kind).join()).toBe(
+      'owe-vote,remove-voter,promote,settle-vote,move',
+    );
   });
 
   test('is not replaced if a whole zone of three is away', async () => {
@@ -106,7 +128,10 @@ describe('a node that stays away', () => {
     model.create('t', 12);
     await goneAfterDelay(model, 3, 6).settle();
     expect(model.steps).toEqual([]);
-    expect(causes(model)).toEqual([expect.stringMatching(/voter 3.*same spread/), expect.stringMatching(/3, 6.*same spread/)]);
+    expect(causes(model)).toEqual([
+      expect.stringMatching(/voter 3.*same spread/),
+      expect.stringMatching(/3, 6.*same spread/),
+    ]);
   });
 
   test('keeps a partition with one replica, and one that is held for it', async () => {
@@ -124,7 +149,9 @@ describe('a node that stays away', () => {
   test('has the partitions with the fewest copies rebuilt first, 200 at a time', async () => {
     const model = withTopic('     ', ...Array(300).fill([1, 2, 4]), ...Array(5).fill([1, 4]));
     expect(await goneAfterDelay(model, 4).step()).toBe('move');
-    expect(model.steps[0].moves.slice(0, 6).map(({ index }) => index)).toEqual([300, 301, 302, 303, 304, 0]);
+    expect(model.steps[0].moves.slice(0, 6).map(({ index }) => index)).toEqual([
+      300, 301, 302, 303, 304, 0,
+    ]);
     expect([model.copies, await model.step()]).toEqual([200, undefined]);
   });
 
@@ -158,7 +185,12 @@ describe('a node that stays away', () => {
     expect(waits).toEqual([2, 4, 8]);
   });
 
-  test.each([0, 1, 2, 3].flatMap((steps) => [[steps, 'its'], [steps, 'an empty']]))(
+  test.each(
+    [0, 1, 2, 3].flatMap((steps) => [
+      [steps, 'its'],
+      [steps, 'an empty'],
+    ]),
+  )(
     'leaves three voters if it returns after %i steps with %s disk, under a new controller',
     async (steps, disk) => {
       const model = goneAfterDelay(withTopic('abcd', [1, 2, 3]), 3);
@@ -189,7 +221,12 @@ describe('balancing', () => {
     for (const name of ['t', 'u', 'v']) {
       const targets = model.targets(name).split(' ');
       expect([...targets.join('')].sort().join('')).toBe('111222333444555666');
-      expect(targets.map(([leader]) => leader).sort().join('')).toBe('123456');
+      expect(
+        targets
+          .map(([leader]) => leader)
+          .sort()
+          .join(''),
+      ).toBe('123456');
     }
     expect(model.copies).toBe(27);
   });
@@ -206,7 +243,11 @@ describe('balancing', () => {
     model.sync();
     expect(await model.step()).toBeUndefined();
     await model.settle();
-    expect([model.targets('t'), model.targets('pinned'), counts(model)[3]]).toEqual(['1 1 1', '123', 2]);
+    expect([model.targets('t'), model.targets('pinned'), counts(model)[3]]).toEqual([
+      '1 1 1',
+      '123',
+      2,
+    ]);
   });
 
   test.each([
@@ -244,7 +285,11 @@ describe('balancing', () => {
 
   test('takes the largest replica that fits from a full broker, which is out of sync', async () => {
     const model = RepairModel.of('    ');
-    for (const [name, bytes] of [['huge', 600], ['large', 250], ['small', 100]]) {
+    for (const [name, bytes] of [
+      ['huge', 600],
+      ['large', 250],
+      ['small', 100],
+    ]) {
       model.topic(name, [1, 2, 3]);
       model.sizes.set(name, bytes);
     }
@@ -254,7 +299,11 @@ describe('balancing', () => {
     model.start(3);
     model.nowMs += GONE_MS;
     expect(await model.step()).toBe('relieve');
-    expect(['huge', 'large', 'small'].map((name) => model.targets(name))).toEqual(['123', '124', '123']);
+    expect(['huge', 'large', 'small'].map((name) => model.targets(name))).toEqual([
+      '123',
+      '124',
+      '123',
+    ]);
   });
 
   test('is taken over by an operator, whose move is not automatic', async () => {

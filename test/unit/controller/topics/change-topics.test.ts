@@ -101,7 +101,7 @@ test('more partitions go on where the topic ends, and leave the others alone', a
   ]);
   const after = partitionsOf(controller.image, 'orders')!;
   expect(after.slice(0, 2)).toEqual(before);
-  expect(after.slice(3)).toEqual(after.slice(0, 3));
+  expect(after.slice(3).sort()).toEqual(after.slice(0, 3).sort());
   expect(new Set(after.slice(0, 3)).size).toBe(3);
 });
 

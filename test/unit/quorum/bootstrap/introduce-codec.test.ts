@@ -17,6 +17,7 @@ test('a whole large cluster fits into an introduction', () => {
     address: 'a:1',
     seen: members,
     processId: 'p',
+    freeBytes: 2 ** 40,
     formed: { clusterId: 'c', initial: configuration, current: configuration, leader: undefined },
   };
   const request = { introduction, wantsToJoin: true };

@@ -34,12 +34,11 @@ test('a voter whose disk is gone forms no second cluster, with the first voter d
   expect(isServing).toBe(false);
   expect(warnings(cluster, 2)).toMatch(/node 2 of cluster \S+ has data directory/);
   expect(cluster.node(3).server!.clusterId).toBe(clusterId);
-  // With the first voter back there is a majority, which still does not take the empty disk for a
-  // voter.
+  // With the first voter back there is a majority. It replaces the lost disk, in the same cluster.
   await cluster.run(cluster.start(1));
   expect(await cluster.createTopic(1, 'more')).toBe('ok');
-  await cluster.pass(5_000);
-  expect(isServing).toBe(false);
+  await cluster.pass(20 * 60_000);
+  expect([isServing, cluster.node(2).server!.clusterId]).toEqual([true, clusterId]);
 });
 
 test('a node that is no voter joins, follows and serves', async () => {

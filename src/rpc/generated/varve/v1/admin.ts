@@ -231,6 +231,7 @@ export interface PartitionDescription {
   readonly minInSync: number;
   readonly isPinned?: boolean | undefined;
   readonly isMovingAutomatically?: boolean | undefined;
+  readonly isHeld?: boolean | undefined;
 }
 
 export interface CreateTopicsRequest {

@@ -204,6 +204,15 @@ describe('a node that stays away', () => {
     },
   );
 
+  test('gets no vote back that its heir has got while its empty disk was starting', async () => {
+    const model = goneAfterDelay(withTopic('abcd', [1, 2, 3]), 3);
+    await model.step();
+    expect(await emptied(model, 3).step(() => model.crash(3))).toBe('replace');
+    await model.settle();
+    model.start(3);
+    expect(model.voters).toEqual([1, 2, 4]);
+  });
+
   test('keeps its vote if the heir fails before it is removed', async () => {
     const model = goneAfterDelay(withTopic('abcd', [1, 2]), 3);
     await model.step();

@@ -8,8 +8,8 @@ export interface PartitionMarks {
   /** Its unfinished move was begun by the controller. It ends with that move. */
   readonly isAutomatic: boolean;
   /**
-   * Replicas that may have acknowledged records which the leader lacks. A move would delete them, so
-   * none is automatic. Each leaves the list when it is in sync, or no replica any more.
+   * Replicas that may have acknowledged records which the leader lacks. Nothing automatic deletes
+   * them. Each leaves the list when it is in sync, or no replica any more.
    */
   readonly heldFor: readonly NodeId[];
 }
@@ -67,6 +67,14 @@ export function withCurrentMarks<Topic extends Marked>(topic: Topic, index: numb
   };
   return isSame(before, after) ? topic : withMarks(topic, index, after);
 }
+
+/** The held replicas that an automatic move would delete. It does not end while there are any. */
+export const keptFromMove = (
+  { isAutomatic, heldFor }: PartitionMarks,
+  removing: readonly NodeId[],
+  isr: readonly NodeId[],
+): NodeId[] =>
+  isAutomatic ? heldFor.filter((node) => removing.includes(node) && !isr.includes(node)) : [];
 
 export const stillOut = ({ replicas, isr }: Replicas, nodes: readonly NodeId[]): NodeId[] =>
   nodes.filter((node) => replicas.includes(node) && !isr.includes(node));

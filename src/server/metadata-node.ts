@@ -131,6 +131,7 @@ export class MetadataNode {
       ...this.#env,
       ...this.#local,
       background,
+      logger: this.#logger,
       observer,
       directoryAt: (address) => peers.directoryAt(address),
       report: async (nodeId, position) => {

@@ -6,6 +6,7 @@ import { ApiError, Errors } from '../../model/errors.ts';
 import {
   BACKUP_LEVEL,
   DEPLOYS_LEVEL,
+  REPAIR_LEVEL,
   STANDBY_LEVEL,
   TOPIC_KINDS_LEVEL,
 } from '../../model/features.ts';
@@ -34,6 +35,7 @@ function forBackup(record: MetadataRecord): MetadataRecord | [] {
 
 function atLevel(record: MetadataRecord, level: number): MetadataRecord | MetadataRecord[] {
   if (record.type === 'feature-level') return { ...record, level: Math.min(record.level, level) };
+  if ('key' in record && record.key === 'witness.wait.ms' && level < REPAIR_LEVEL) return [];
   if (record.type === 'queue' && level < DEPLOYS_LEVEL)
     return level > BACKUP_LEVEL ? thirdVersionOf(record) : firstVersionOf(record);
   if (record.type === 'topic-kind' && level < TOPIC_KINDS_LEVEL) {

@@ -1,5 +1,5 @@
-import { absentWitnesses } from '../../controller/partitions/give-up-witnesses.ts';
-import { isActive, topicState } from '../../metadata/image.ts';
+import { canGoOnWithoutWitness } from '../../controller/partitions/give-up-witnesses.ts';
+import { topicState } from '../../metadata/image.ts';
 import { canRepair } from '../../metadata/repair.ts';
 import { partitionName } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
@@ -183,11 +183,7 @@ function wayOn(
 ): string {
   const state = image.topics.get(topicId)!.partitions[topicPartition.partition]!;
   const forAll = '(or without topic and partition, for all that wait)';
-  // Without its witness it still needs half of the replicas.
-  const present = state.replicas.filter((node) => isActive(image.brokers.get(node)));
-  return canRepair(image) &&
-    absentWitnesses(image, state).length > 0 &&
-    2 * present.length >= state.replicas.length
+  return canRepair(image) && canGoOnWithoutWitness(image, state)
     ? `--without-witness" ${forAll}: nothing is lost unless the disk of node ${nodeId} has lost flushed writes`
     : `--unclean" ${forAll}, which gives up the records that the new leader lacks`;
 }

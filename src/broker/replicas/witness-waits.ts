@@ -1,6 +1,6 @@
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import type { ElectedLeader, Ranking } from '../../controller/partitions/elect-leaders.ts';
-import { absentWitnesses } from '../../controller/partitions/give-up-witnesses.ts';
+import { canGoOnWithoutWitness } from '../../controller/partitions/give-up-witnesses.ts';
 import { Report } from '../../controller/repair/situation.ts';
 import { PeriodicTask } from '../../env/periodic-task.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
@@ -83,7 +83,7 @@ export class WitnessWaits {
       logConfigOf(image, configs, topicDefaults).config.witnessWaitMs;
     const limits = new Map<string, number>();
     const isLimited = ({ topic, image: known, partition }: Suspect): boolean =>
-      absentWitnesses(image, known.partitions[partition]!).length > 0 &&
+      canGoOnWithoutWitness(image, known.partitions[partition]!) &&
       (limits.get(topic) ?? limits.set(topic, limitOf(known)).get(topic)!) >= 0;
     const suspects = this.#deps.isActive() && canRepair(image) ? suspectsIn(image) : [];
     const { waiting } = await this.#waiting(suspects.filter(isLimited), image);

@@ -88,7 +88,9 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
       );
       const mayName = (name: string) =>
         isVisible(name) && access.shows(caller, onGroup('Describe', name));
-      const found = await context.repairFindings();
+      const found = (await context.repairFindings()).filter(
+        ({ partitions }) => partitions !== undefined || access.shows(caller, onCluster('Describe')),
+      );
       const problems = [
         ...ownProblems(context, isVisible),
         ...memoryProblems(context, mayName),

@@ -548,12 +548,12 @@ export const operations: {
   addVoter: {
     isRepeatable: never,
     run: ({ controller, quorum }, id) =>
-      changeVoters(controller, quorum, () => quorum.addVoter(id)),
+      changeVoters(controller, quorum, id, () => quorum.addVoter(id)),
   },
   removeVoter: {
     isRepeatable: never,
     run: ({ controller, quorum }, id, force) =>
-      changeVoters(controller, quorum, () => quorum.removeVoter(id, force)),
+      changeVoters(controller, quorum, id, () => quorum.removeVoter(id, force)),
   },
   transferLeadership: {
     // If the response was lost, the node leads already, and the repetition succeeds.

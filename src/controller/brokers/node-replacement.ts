@@ -58,7 +58,9 @@ export async function giveUpNode(
     if (!lost.includes(known?.directoryId)) return { records: [], response: undefined };
     // A vote that is owed has an heir already.
     const role =
-      isVoter && image.repair?.owedVote?.fromId !== id ? 'voter' : (broker?.lostAs ?? 'observer');
+      isVoter && image.repair?.owedVote?.fromId !== id
+        ? 'voter'
+        : (known?.lostAs ?? broker?.lostAs ?? 'observer');
     if (automatic === undefined || known?.lostAs !== undefined)
       return replaceBroker(image, position, id, role);
     if (!automatic.holdsIn(image))
@@ -109,10 +111,13 @@ export async function removeNode(
 export const changeVoters = (
   controller: Controller,
   quorum: QuorumAdmin,
+  id: NodeId,
   change: () => Promise<void>,
 ): Promise<void> =>
   quorum.whileChangingVoters(async () => {
-    if (controller.image.repair?.owedVote !== undefined)
+    // A mistyped id is refused, and must change nothing.
+    const isMember = quorum.here.members.some(({ nodeId }) => nodeId === id);
+    if (isMember && controller.image.repair?.owedVote !== undefined)
       await controller.write(
         (image) => ({ records: cancelOwedVote(image), response: undefined }),
         'an operator changes the voters',

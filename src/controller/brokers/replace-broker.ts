@@ -1,5 +1,5 @@
 import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
-import type { MetadataImage } from '../../metadata/image.ts';
+import type { BrokerImage, MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
@@ -43,24 +43,24 @@ export function replaceBroker(
   }
   requireFeature(image, REPLICATION_LEVEL, 'replacing a broker needs', 'INVALID_UPDATE_VERSION');
   const records = giveUpReplicas(image, nodeId, replicasOf(image, nodeId));
-  const epoch = brokerEpoch(position);
-  return {
-    records: [
-      ...records,
-      {
-        type: 'register-broker',
-        ...broker,
-        lostAs: role,
-        // If a process still runs on the directory, its epoch is now stale.
-        brokerEpoch: epoch,
-        incarnationId: '',
-        statePosition: epoch,
-        servedEpoch: NO_BROKER_EPOCH,
-      },
-    ],
-    response: undefined,
-  };
+  return { records: [...records, lostRecord(broker, position, role)], response: undefined };
 }
+
+/** Says that the broker's data directory is given up, and which role its replacement gets. */
+export const lostRecord = (
+  broker: BrokerImage,
+  position: number,
+  role: 'voter' | 'observer',
+): MetadataRecord => ({
+  type: 'register-broker',
+  ...broker,
+  lostAs: role,
+  // If a process still runs on the directory, its epoch is now stale.
+  brokerEpoch: brokerEpoch(position),
+  incarnationId: '',
+  statePosition: brokerEpoch(position),
+  servedEpoch: NO_BROKER_EPOCH,
+});
 
 /**
  * The replicas of a broker that have every safe record.

@@ -6,12 +6,11 @@ import {
   topicByName,
 } from '../../metadata/image.ts';
 import type { PartitionChangeRecord } from '../../metadata/metadata-records.ts';
-import { holdRecords } from '../../metadata/repair.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import { giveUpWitnesses } from './give-up-witnesses.ts';
-import { changeEach, changePartition } from './partition-changes.ts';
+import { changeAndHold, changeEach, changePartition } from './partition-changes.ts';
 
 export interface ElectionRequest {
   /** An empty list means all partitions that need an election. */
@@ -140,10 +139,7 @@ function elect(
       return refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
     }
     const wanted = { isr: [next], leader: next, lost: new Set(replicas), isUnclean };
-    const refusal = plan.add([changePartition(image, topic, index, wanted)!]);
-    if (refusal === null)
-      plan.addWithoutLimit(holdRecords(plan.image, topic.topicId, index, replicas));
-    return refusal;
+    return plan.add(changeAndHold(image, topic, index, wanted));
   }
   if (!isr.includes(preferred) || !isInService(preferred)) {
     const detail = `${shown} cannot be led by broker ${preferred}, which is not in sync`;

@@ -4,18 +4,23 @@ import {
   type PartitionImage,
   topicByName,
 } from '../../metadata/image.ts';
-import { holdRecords } from '../../metadata/repair.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import type { ChangePlan } from '../change-plan.ts';
-import { changePartition } from './partition-changes.ts';
+import { changeAndHold } from './partition-changes.ts';
 
 /** The replicas out of service with which an elected leader would compare its log. */
-export const absentWitnesses = (
+const absentWitnesses = (
   { brokers }: MetadataImage,
   { leader, isr, eligible }: PartitionImage,
 ): NodeId[] =>
   leader === null ? [] : [...isr, ...eligible].filter((node) => !isActive(brokers.get(node)));
+
+/** Without its witnesses a leader still needs half of the replicas. */
+export const canGoOnWithoutWitness = (image: MetadataImage, partition: PartitionImage): boolean =>
+  absentWitnesses(image, partition).length > 0 &&
+  2 * partition.replicas.filter((node) => isActive(image.brokers.get(node))).length >=
+    partition.replicas.length;
 
 /**
  * Lets a leader that has returned from a crash go on with the replicas that are there. That is no
@@ -38,15 +43,12 @@ export function giveUpWitnesses(
     return refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
   }
   if (waitingEpoch === undefined) return refuse('ELECTION_NOT_NEEDED', `${shown} does not wait`);
-  const absent = absentWitnesses(image, partition);
-  if (waitingEpoch !== partition.partitionEpoch || absent.length === 0) {
-    const detail = `${shown} waits, but for no witness that is out of service; it needs half of its replicas, so start another of the nodes ${partition.replicas.join(', ')}, or use --unclean`;
+  if (waitingEpoch !== partition.partitionEpoch || !canGoOnWithoutWitness(image, partition)) {
+    const detail = `${shown} would wait without a witness, too; it needs half of its replicas, so start another of the nodes ${partition.replicas.join(', ')}, or use --unclean`;
     return refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
   }
+  const absent = absentWitnesses(image, partition);
   const isr = partition.isr.filter((node) => !absent.includes(node));
   const wanted = { isr, leader: partition.leader, lost: new Set(absent) };
-  const refusal = plan.add([changePartition(image, topic, name.partition, wanted)!]);
-  if (refusal === null)
-    plan.addWithoutLimit(holdRecords(plan.image, topic.topicId, name.partition, absent));
-  return refusal;
+  return plan.add(changeAndHold(image, topic, name.partition, wanted));
 }

@@ -5,8 +5,19 @@ import {
   type PartitionImage,
   type TopicImage,
 } from '../../metadata/image.ts';
-import type { PartitionChangeRecord, ReplicaAssignment } from '../../metadata/metadata-records.ts';
+import type {
+  MetadataRecord,
+  PartitionChangeRecord,
+  ReplicaAssignment,
+} from '../../metadata/metadata-records.ts';
 import { isMoving, targetOf } from '../../metadata/partition-health.ts';
+import { markRecords } from '../../metadata/repair.ts';
+import {
+  keptFromMove,
+  marksOf,
+  type PartitionMarks,
+  withMarks,
+} from '../../metadata/repair-state.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import { type DamagedReplica, leaderEpoch, type NodeId } from '../../model/ids.ts';
 
@@ -32,7 +43,7 @@ export interface WantedLeadership {
  * lead (KIP-966) until enough replicas are in sync again.
  *
  * A move ends with the change after which all new replicas are in sync, and enough of those that
- * will stay.
+ * will stay. An automatic move also waits for the held replicas that it would delete.
  */
 export function changePartition(
   image: MetadataImage,
@@ -47,7 +58,7 @@ export function changePartition(
     isNewIncarnation = false,
     lost,
     assignment,
-  } = arrived(image, topic, before, wanted);
+  } = arrived(image, topic, index, wanted);
   const { replicas, adding } = assignment ?? before;
   const hasMinInSync = isr.length >= minInSyncOf(image, topic, { replicas, adding });
   const eligible = hasMinInSync
@@ -81,15 +92,41 @@ export function changePartition(
   };
 }
 
+/** A change that must happen, after the marks under which it is decided. */
+export function markAndChange(
+  image: MetadataImage,
+  topic: TopicImage,
+  index: number,
+  marks: Partial<PartitionMarks>,
+  wanted: WantedLeadership,
+): MetadataRecord[] {
+  const [marked] = markRecords(image, topic.topicId, index, marks);
+  if (marked === undefined) return [changePartition(image, topic, index, wanted)!];
+  return [marked, changePartition(image, withMarks(topic, index, marked), index, wanted)!];
+}
+
+/** A change that gives up the records of the `lost` replicas, and holds the partition for them. */
+export function changeAndHold(
+  image: MetadataImage,
+  topic: TopicImage,
+  index: number,
+  wanted: WantedLeadership,
+): MetadataRecord[] {
+  const all = new Set([...marksOf(topic, index).heldFor, ...(wanted.lost ?? [])]);
+  const heldFor = [...all].filter((node) => !wanted.isr.includes(node));
+  return markAndChange(image, topic, index, { heldFor }, wanted);
+}
+
 /** Returns the wanted state. If nothing more is missing for a move, it also ends the move. */
 function arrived(
   image: MetadataImage,
   topic: TopicImage,
-  before: PartitionImage,
+  index: number,
   wanted: WantedLeadership,
 ): WantedLeadership {
-  const { replicas, adding, removing } = wanted.assignment ?? before;
+  const { replicas, adding, removing } = wanted.assignment ?? topic.partitions[index]!;
   if (!isMoving({ adding, removing }) || wanted.leader === null) return wanted;
+  if (keptFromMove(marksOf(topic, index), removing, wanted.isr).length > 0) return wanted;
   const target = targetOf({ replicas, removing });
   const isr = target.filter((node) => wanted.isr.includes(node));
   const next = isr.find((node) => isActive(image.brokers.get(node)));

@@ -7,8 +7,7 @@ import {
 } from '../../metadata/image.ts';
 import type { ReplicaAssignment } from '../../metadata/metadata-records.ts';
 import { isMoving, targetOf } from '../../metadata/partition-health.ts';
-import { markRecords } from '../../metadata/repair.ts';
-import type { PartitionMarks } from '../../metadata/repair-state.ts';
+import { marksOf, type PartitionMarks } from '../../metadata/repair-state.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import { REPLICATION_LEVEL } from '../../model/features.ts';
@@ -19,7 +18,7 @@ import { cordon, cordonHint } from '../brokers/cordon.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import { checkReplicas } from '../topics/manual-assignment.ts';
 import { checkReplicationFactor } from '../topics/replication-factor.ts';
-import { changePartition } from './partition-changes.ts';
+import { markAndChange } from './partition-changes.ts';
 import { Places } from './places.ts';
 
 export interface Reassignment {
@@ -162,7 +161,12 @@ function drainBroker(
   for (const topic of image.topics.values()) {
     for (const [index, partition] of topic.partitions.entries()) {
       const target = targetOf(partition);
-      if (!target.includes(nodeId)) continue;
+      if (!target.includes(nodeId)) {
+        // The operator's move may delete a held replica, which an automatic one waits for.
+        if (marksOf(topic, index).isAutomatic && partition.removing.includes(nodeId))
+          moved.push(result(plan.image, topic.name, index, move(plan, topic, index, target)));
+        continue;
+      }
       const rest = target.filter((node) => node !== nodeId);
       const wanted = places.fill(topic, index, rest, target.length);
       // Nobody can lower the replication factor of a deleted topic, so it makes do with fewer
@@ -262,10 +266,8 @@ export function move(
   const { leader: before } = partition;
   const canLead = (node: NodeId): boolean => isActive(image.brokers.get(node));
   const leader = before === null || isr.includes(before) ? before : (isr.find(canLead) ?? null);
-  const record = changePartition(image, topic, index, { isr, leader, assignment });
-  // Before the change, which ends the mark of an automatic move if it copies nothing.
-  const marked = markRecords(image, topicId, index, { isAutomatic: false, ...marks });
-  return plan.add([...marked, record!]);
+  const wanted = { isr, leader, assignment };
+  return plan.add(markAndChange(image, topic, index, { isAutomatic: false, ...marks }, wanted));
 }
 
 /**

@@ -1,4 +1,5 @@
 import { type BrokerImage, isActive } from '../../metadata/image.ts';
+import { marksOf } from '../../metadata/repair-state.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import { sizeText, spanText } from '../../model/quantities.ts';
 import { type Applicant, type Need, type Situation, servedBytes } from './situation.ts';
@@ -27,12 +28,18 @@ function needOf(situation: Situation, id: NodeId, [applicant, twin]: readonly Ap
   const step = { kind: 'replace', applicant: applicant! } as const;
   // The controller has changed within a replacement, or a command has failed within one.
   if (broker.lostAs !== undefined) return { cause: waits, nextStep: byHand, step };
-  const { unserved, bytes, hasThinOnes } = replicasOf(situation, broker);
+  const { unserved, held, bytes, hasThinOnes } = replicasOf(situation, broker);
   if (unserved.length > 0)
     return {
       cause: `${waits}, and no other node serves these, so its old one may have the only records`,
       nextStep: `start it with its data directory; if that is lost, first do what health advises for those partitions`,
       partitions: unserved,
+    };
+  if (held.length > 0)
+    return {
+      cause: `${waits}, and its old one may have records of these that their leaders lack`,
+      nextStep: byHand,
+      partitions: held,
     };
   const { freeBytes, directoryId } = applicant!;
   if (freeBytes > 0 && bytes > freeBytes)
@@ -56,15 +63,18 @@ function needOf(situation: Situation, id: NodeId, [applicant, twin]: readonly Ap
 function replicasOf(situation: Situation, { nodeId }: BrokerImage) {
   const { topics, brokers } = situation.image;
   const unserved: TopicPartition[] = [];
+  const held: TopicPartition[] = [];
   let [bytes, hasThinOnes] = [0, false];
   for (const topic of topics.values()) {
     for (const [index, { replicas, isr }] of topic.partitions.entries()) {
       if (!replicas.includes(nodeId)) continue;
       const served = servedBytes(situation, topic, index);
       if (served === undefined) unserved.push({ topic: topic.name, partition: index });
+      if (marksOf(topic, index).heldFor.includes(nodeId))
+        held.push({ topic: topic.name, partition: index });
       bytes += served ?? 0;
       hasThinOnes ||= isr.filter((node) => isActive(brokers.get(node))).length < 2;
     }
   }
-  return { unserved, bytes, hasThinOnes };
+  return { unserved, held, bytes, hasThinOnes };
 }

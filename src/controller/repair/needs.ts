@@ -1,4 +1,6 @@
-import type { TopicPartition } from '../../model/ids.ts';
+import { keptFromMove } from '../../metadata/repair-state.ts';
+import type { NodeId, TopicPartition } from '../../model/ids.ts';
+import { nodesText } from '../../model/problems.ts';
 import type { Planning } from '../../placement/balance.ts';
 import { balancingNeeds } from './balancing.ts';
 import { emptyDiskNeeds } from './empty-disks.ts';
@@ -23,10 +25,16 @@ export function* needsOf(situation: Situation): Planning<Need[]> {
 
 function movesUnderWay({ image }: Situation): Need[] {
   const partitions: TopicPartition[] = [];
-  for (const { name: topic, marks } of image.topics.values())
-    for (const [partition, { isAutomatic }] of marks ?? [])
-      if (isAutomatic) partitions.push({ topic, partition });
-  if (partitions.length === 0) return [];
+  const held: TopicPartition[] = [];
+  const keptIds = new Set<NodeId>();
+  for (const { name: topic, marks: all, partitions: states } of image.topics.values()) {
+    for (const [partition, marks] of all ?? []) {
+      const kept = keptFromMove(marks, states[partition]!.removing, states[partition]!.isr);
+      for (const node of kept) keptIds.add(node);
+      if (marks.isAutomatic) (kept.length > 0 ? held : partitions).push({ topic, partition });
+    }
+  }
+  const nodeIds = [...keptIds];
   return [
     {
       cause: 'the controller is copying replicas to other brokers',
@@ -35,5 +43,11 @@ function movesUnderWay({ image }: Situation): Need[] {
       partitions,
       isUnderWay: true,
     },
-  ];
+    {
+      cause: `an automatic move cannot end, as ${nodesText(nodeIds)} may have records that the leader lacks`,
+      nextStep: `start ${nodesText(nodeIds)}, or give those records up with "varve broker drain ${nodeIds.join(' ')}"`,
+      partitions: held,
+      nodeIds,
+    },
+  ].filter((need) => need.partitions.length > 0);
 }

@@ -2,15 +2,14 @@ import type { NodeId } from '../../model/ids.ts';
 import { nodesText } from '../../model/problems.ts';
 import { Balancer, type Planning } from '../../placement/balance.ts';
 import type { Broker, Layout } from '../../placement/layout.ts';
-import { spreadGain } from '../../placement/rule.ts';
-import { originalOf } from '../partitions/reassign-partitions.ts';
+import { bestPlace, spreadGain } from '../../placement/rule.ts';
 import { type Need, ROOM_SHARE, type Situation } from './situation.ts';
 import { type Entry, mayMove, moveOf, nameOf, workspaceOf } from './workspace.ts';
 
 /** The most replicas that are rebuilt at a time, and the most changes of a balancing step. */
 export const BATCH = 200;
 
-type Obstacle = 'held' | 'pinned' | 'no broker' | 'no room';
+type Obstacle = 'held' | 'pinned' | 'no report' | 'no broker' | 'no room';
 
 /** Gives other brokers the replicas of those that are gone, also the new replicas of a move. */
 export function* rebuildNeeds(situation: Situation): Planning<Need[]> {
@@ -20,16 +19,21 @@ export function* rebuildNeeds(situation: Situation): Planning<Need[]> {
   const isGone = (nodeId: number): boolean => goneIds.includes(nodeId as NodeId);
   const goneOf = ({ placed }: Entry): Broker[] => placed.replicas.filter((b) => isGone(b.nodeId));
   const harmed: Entry[] = [];
+  const stuck: { readonly entry: Entry; readonly obstacle: Obstacle }[] = [];
   let runningCount = 0;
   for (const entry of entries) {
-    // Health names a partition without a serving leader anyway.
-    if (goneOf(entry).length > 0) harmed.push(...(entry.isServed ? [entry] : []));
-    else if (entry.marks.isAutomatic && entry.state.removing.some(isGone)) runningCount++;
+    const { leader, removing } = entry.state;
+    const { isAutomatic, heldFor } = entry.marks;
+    if (goneOf(entry).length === 0) {
+      if (isAutomatic && heldFor.length === 0 && removing.some(isGone)) runningCount++;
+    } else if (entry.isServed) harmed.push(entry);
+    // Health names a partition whose leader is missing or waits anyway.
+    else if (leader !== null && situation.evidence?.reports.has(leader) === false)
+      stuck.push({ entry, obstacle: 'no report' });
     yield;
   }
   const balancer = new Balancer(layout, BATCH - runningCount);
   const changed: Entry[] = [];
-  const stuck: { readonly entry: Entry; readonly obstacle: Obstacle }[] = [];
   for (const entry of harmed.sort((a, b) => a.state.isr.length - b.state.isr.length)) {
     if (balancer.isSpent) break;
     const obstacle = rebuild(entry, goneOf(entry), balancer, layout);
@@ -62,12 +66,16 @@ function rebuild(
   layout: Layout,
 ): Obstacle | undefined {
   const { placed, state, marks } = entry;
-  const isTargetGone = gone.some(({ nodeId }) => state.adding.includes(nodeId as NodeId));
+  const target = gone.find(({ nodeId }) => state.adding.includes(nodeId as NodeId));
   if (marks.heldFor.length > 0) return 'held';
-  if (isTargetGone && marks.isPinned && !marks.isAutomatic) return 'pinned';
+  if (target && marks.isPinned && !marks.isAutomatic) return 'pinned';
   if (mayMove(entry) && gone.filter((from) => balancer.relocate(placed, from)).length > 0)
     return undefined;
-  if (isTargetGone) return void placed.assign(originalOf(state).map((id) => layout.broker(id)));
+  // Only this replica is taken back. The other new ones may be in sync by now.
+  const leaving = state.removing.map((id) => layout.broker(id));
+  const running = leaving.filter(({ isRunning }) => isRunning);
+  const back = target && bestPlace(placed, running.length > 0 ? running : leaving, target);
+  if (back) return void placed.assign(placed.replicas.map((b) => (b === target ? back : b)));
   const fits = (to: Broker): boolean =>
     to.takes && !placed.replicas.includes(to) && spreadGain(placed, gone[0]!, to) >= 0;
   return layout.brokers.some(fits) ? 'no room' : 'no broker';
@@ -87,6 +95,11 @@ function adviceOf(nodeIds: readonly NodeId[], obstacle: Obstacle | undefined): N
       return {
         cause: `${gone}, so the move that was asked for cannot end`,
         nextStep: `start ${nodes}, or run "varve cluster rebalance --cancel"`,
+      };
+    case 'no report':
+      return {
+        cause: `${gone}, and nothing is rebuilt, as the leaders do not answer the controller`,
+        nextStep: `check the network between the nodes; or start ${nodes}, or run ${drain}`,
       };
     case 'no room':
       return {

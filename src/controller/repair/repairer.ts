@@ -6,6 +6,7 @@ import { isActive, type MetadataImage } from '../../metadata/image.ts';
 import { ApiError } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
 import type { ReportReplicasResponse } from '../../rpc/generated/varve/internal/v1/repair.ts';
+import type { Logger } from '../../telemetry/logger.ts';
 import type { Controller } from '../controller.ts';
 import type { QuorumAdmin } from '../quorum-admin.ts';
 import { needsOf } from './needs.ts';
@@ -27,6 +28,7 @@ const DISK_STEP = 0.02;
 
 export interface RepairerDeps extends PeriodicTaskDeps {
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly controller: Controller;
   readonly quorum: QuorumAdmin;
   readonly observer: Observer;
@@ -96,17 +98,23 @@ export class Repairer {
     const assumed = await this.#needs.of(situation);
     this.#isRelieving &&= assumed.some(({ isUnderWay }) => isUnderWay);
     if (!hasStep(assumed)) {
-      const nowMs = clock.monotonicMs();
-      this.#restUntilMs = nowMs + IDLE_FACTOR * (nowMs - beganMs);
+      this.#restAfter(beganMs);
       this.#refused = undefined;
       return;
     }
     const evidence = await this.#gather(situation);
+    const gatheredMs = clock.monotonicMs();
     const needs = await inSlices(needsOf({ ...situation, evidence }), this.#deps);
+    if (!hasStep(needs)) this.#restAfter(gatheredMs);
     // A new term has new clocks.
     if (this.#task !== task) return;
     const left = await this.#takeFirst(needs, evidence);
     this.#refused = left && { key, needs: left, ticksLeft: RETRY_TICKS };
+  }
+
+  #restAfter(beganMs: number): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#restUntilMs = nowMs + IDLE_FACTOR * (nowMs - beganMs);
   }
 
   /** Takes the first step that is not refused. Otherwise returns the needs, with the refusals. */
@@ -123,7 +131,12 @@ export class Repairer {
         }
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
-        left.push({ ...need, cause: `${need.cause}, but that has failed: ${error.message}` });
+        // The message may name topics that the reader of the finding must not see.
+        left.push({
+          ...need,
+          cause: `${need.cause}, but that has failed with ${error.error.name}`,
+        });
+        this.#deps.logger.warn({ err: error }, 'a step of the repair has failed');
       }
     }
     return left;

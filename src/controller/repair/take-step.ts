@@ -5,6 +5,7 @@ import { ApiError } from '../../model/errors.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import { isCordoned } from '../brokers/cordon.ts';
 import { giveUpNode } from '../brokers/node-replacement.ts';
+import { lostRecord } from '../brokers/replace-broker.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import type { Controller } from '../controller.ts';
 import { move } from '../partitions/reassign-partitions.ts';
@@ -43,7 +44,12 @@ export async function takeStep(step: Step, reason: string, context: StepContext)
     case 'settle-vote': {
       const owedVote = 'heirId' in step ? { fromId: step.fromId, heirId: step.heirId } : undefined;
       const decide = (plan: ChangePlan): void => {
-        if (holds(plan.image, voteNeeds)) plan.add([repairRecord(plan.image, { owedVote })]);
+        if (!holds(plan.image, voteNeeds)) return;
+        const from = owedVote && plan.image.brokers.get(owedVote.fromId);
+        plan.addWithoutLimit([repairRecord(plan.image, { owedVote })]);
+        // A replacement that comes after all must not get the vote, too.
+        if (from?.lostAs === 'voter')
+          plan.addWithoutLimit([lostRecord(from, plan.position, 'observer')]);
       };
       return await controller.plan(false, decide, reason);
     }

@@ -12,15 +12,17 @@ export function voteNeeds(situation: Situation): Need[] {
   const { image, members, standings } = situation;
   const owed = image.repair?.owedVote;
   if (owed !== undefined) return [payOff(situation, owed.fromId, owed.heirId)];
-  // The vote of a data directory that was given up goes to its replacement.
-  const gone = members.filter(
-    ({ nodeId, role, isHeardOf }) =>
-      role === 'voter' &&
-      !isHeardOf &&
-      standings.get(nodeId) === 'gone' &&
-      image.brokers.get(nodeId)?.lostAs === undefined,
-  );
-  return gone.map(({ nodeId }) => withHeir(situation, nodeId, heirsOf(situation, nodeId)));
+  const voterIds = members.flatMap(({ nodeId, role }) => (role === 'voter' ? nodeId : []));
+  // The vote of a data directory that was given up waits for its replacement, which may never come.
+  // If the number of voters is odd again, an operator has passed it on.
+  const hasVote = (id: NodeId): boolean =>
+    voterIds.includes(id) ||
+    (image.brokers.get(id)?.lostAs === 'voter' && voterIds.length % 2 === 0);
+  const isHeardOf = (id: NodeId): boolean =>
+    members.some((member) => member.nodeId === id && member.isHeardOf);
+  return [...standings]
+    .filter(([id, standing]) => standing === 'gone' && hasVote(id) && !isHeardOf(id))
+    .map(([id]) => withHeir(situation, id, heirsOf(situation, id)));
 }
 
 function payOff(situation: Situation, fromId: NodeId, heirId: NodeId): Need {
@@ -28,19 +30,23 @@ function payOff(situation: Situation, fromId: NodeId, heirId: NodeId): Need {
     situation.members.find(({ nodeId, role }) => nodeId === id && role === 'voter');
   const from = voterOf(fromId);
   if (from ? from.isHeardOf : voterOf(heirId))
-    return passing(fromId, heirId, { kind: 'settle-vote' });
+    return passing(situation, fromId, heirId, { kind: 'settle-vote' });
   const heirs = heirsOf(situation, fromId);
   const heir = heirs.find(({ nodeId }) => nodeId === heirId);
   if (heir === undefined) return withHeir(situation, fromId, heirs);
   const step: Step = from
     ? { kind: 'remove-voter', member: from }
     : { kind: 'promote', member: heir };
-  return passing(fromId, heirId, step);
+  return passing(situation, fromId, heirId, step);
 }
 
 function withHeir(situation: Situation, fromId: NodeId, [heir]: readonly QuorumMember[]): Need {
   if (heir !== undefined)
-    return passing(fromId, heir.nodeId, { kind: 'owe-vote', fromId, heirId: heir.nodeId });
+    return passing(situation, fromId, heir.nodeId, {
+      kind: 'owe-vote',
+      fromId,
+      heirId: heir.nodeId,
+    });
   const rack = situation.image.brokers.get(fromId)?.rack;
   return {
     cause: `voter ${fromId} is gone, and no observer in service can take its vote with the same spread`,
@@ -49,12 +55,16 @@ function withHeir(situation: Situation, fromId: NodeId, [heir]: readonly QuorumM
   };
 }
 
-const passing = (fromId: NodeId, heirId: NodeId, step: Step): Need => ({
-  cause: `voter ${fromId} has been gone, and node ${heirId} can take its vote`,
-  nextStep: `start it, or run "varve quorum remove-voter ${fromId}" and "varve quorum add-voter ${heirId}"`,
-  nodeIds: [fromId],
-  step,
-});
+function passing({ members }: Situation, fromId: NodeId, heirId: NodeId, step: Step): Need {
+  const isVoter = members.some(({ nodeId, role }) => nodeId === fromId && role === 'voter');
+  const remove = isVoter ? `"varve quorum remove-voter ${fromId}" and ` : '';
+  return {
+    cause: `voter ${fromId} has been gone, and node ${heirId} can take its vote`,
+    nextStep: `start it, or run ${remove}"varve quorum add-voter ${heirId}"`,
+    nodeIds: [fromId],
+    step,
+  };
+}
 
 /** The observers that keep the spread of the voters, the best first. */
 function heirsOf(situation: Situation, fromId: NodeId): QuorumMember[] {

@@ -1,5 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { reassignPartitions } from '../../../../src/controller/partitions/reassign-partitions.ts';
+import { giveUpWitnesses } from '../../../../src/controller/partitions/give-up-witnesses.ts';
+import {
+  move,
+  reassignPartitions,
+} from '../../../../src/controller/partitions/reassign-partitions.ts';
 import { topicByName } from '../../../../src/metadata/image.ts';
 import { holdRecords } from '../../../../src/metadata/repair.ts';
 import { marksOf } from '../../../../src/metadata/repair-state.ts';
@@ -213,11 +217,103 @@ describe('a node that stays away', () => {
     expect(model.voters).toEqual([1, 2, 4]);
   });
 
+  /** The empty disk of node 3 is let in, and its node never joins. */
+  async function withLostReplacement() {
+    const model = emptied(withTopic('abcab', [1, 2, 3]), 3);
+    model.join('c');
+    await model.step(() => model.crash(3));
+    return model;
+  }
+
+  test('passes on a vote whose replacement never joins, and only once', async () => {
+    const model = await withLostReplacement();
+    expect(model.voters).toEqual([1, 2]);
+    await model.settle();
+    model.start(3);
+    expect(model.voters).toEqual([1, 2, 6]);
+  });
+
+  test('does not pass on such a vote after an operator has', async () => {
+    const model = await withLostReplacement();
+    model.members.get(4).role = 'voter';
+    await model.settle();
+    expect(model.voters).toEqual([1, 2, 4]);
+  });
+
+  test('leaves a raised replication factor with its other new replica', async () => {
+    const model = withTopic('abc', [1]);
+    const topics = [{ topic: 't', replicationFactor: 3 }];
+    model.plan((plan) => reassignPartitions(plan, { partitions: [], topics, drained: [] }));
+    await goneAfterDelay(model, 2).settle();
+    expect(model.partitions[0].isr.toSorted()).toEqual([1, 3]);
+    expect(causes(model)).toContainEqual(expect.stringContaining('no broker can take'));
+  });
+
+  test('is named if the leaders do not answer the controller', () => {
+    const model = goneAfterDelay(withTopic('    ', [1, 2, 4]), 4);
+    model.silent.add(1);
+    expect(causes(model)).toEqual([expect.stringContaining('do not answer the controller')]);
+  });
+
   test('keeps its vote if the heir fails before it is removed', async () => {
     const model = goneAfterDelay(withTopic('abcd', [1, 2]), 3);
     await model.step();
     await model.step(() => model.crash(4));
     expect(model.voters).toEqual([1, 2, 3]);
+  });
+});
+
+describe('a witness that was given up', () => {
+  const giveUp = (model) =>
+    model.plan((plan) =>
+      giveUpWitnesses(plan, { topic: 't', partition: 0 }, model.partitions[0].partitionEpoch),
+    );
+
+  /** Node 2 fails first, then the witness 3, and then the leader. Only the witness stays away. */
+  function afterPowerCut(model, returning = [1, 2]) {
+    const { topicId } = topicByName(model.image, 't');
+    model.write([{ type: 'topic-config', topicId, key: 'min.insync.replicas', value: '2' }]);
+    for (const id of [2, 3, 1]) model.crash(id);
+    for (const id of returning) model.start(id);
+    return model;
+  }
+
+  function heldInMove() {
+    const model = withTopic('abbc', [1, 2, 3]);
+    model.plan((plan) =>
+      move(plan, topicByName(model.image, 't'), 0, [1, 2, 4], { isAutomatic: true }),
+    );
+    expect(giveUp(afterPowerCut(model))).toBeNull();
+    model.sync();
+    expect(model.partitions[0]).toMatchObject({ isr: [1, 2, 4], removing: [3] });
+    return model;
+  }
+
+  test('is not deleted by a move that was under way, until it is in sync', () => {
+    const model = heldInMove();
+    expect(model.needs()).toMatchObject([{ nextStep: expect.stringContaining('drain 3') }]);
+    model.start(3);
+    model.sync();
+    expect(model.partitions[0].replicas).toEqual([1, 2, 4]);
+  });
+
+  test('is deleted by the drain that health advises', () => {
+    const model = heldInMove();
+    model.plan((plan) => reassignPartitions(plan, { partitions: [], topics: [], drained: [3] }));
+    expect(model.partitions[0].replicas).toEqual([1, 2, 4]);
+  });
+
+  test('is not replaced by an empty disk without a command', async () => {
+    const model = afterPowerCut(withTopic('abc', [1, 2, 3]));
+    giveUp(model);
+    await emptied(model, 3).settle();
+    expect(model.steps).toEqual([]);
+    expect(model.needs()[0].nextStep).toContain('varve broker replace 3');
+  });
+
+  test('stays a witness if the leader would be alone without it', () => {
+    const model = afterPowerCut(withTopic('abc', [1, 2, 3]), [1]);
+    expect(giveUp(model).detail).toContain('needs half of its replicas');
   });
 });
 

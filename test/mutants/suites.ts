@@ -134,6 +134,9 @@ const transactionClusters: Suite = {
 /** Larger clusters, whose replicas move while topics are deleted and undeleted. */
 const moves: Suite = { ...keyClusters, name: 'moves', command: simulation('moves') };
 
+/** Clusters that lose disks and nodes, grow, and repair themselves. */
+const repair: Suite = { ...keyClusters, name: 'repair', command: simulation('repair') };
+
 /** Clusters whose users get rights and lose them. */
 const accessClusters: Suite = {
   ...keyClusters,
@@ -227,6 +230,7 @@ const all: readonly Suite[] = [
   tenants,
   deploys,
   moves,
+  repair,
   tiers,
   ...['starved-nodes', 'broken-link', 'degraded-disks', 'bad-sectors', 'stopped-group'].map(
     (name) => vitest(name, [`test/simulation/scenarios/${name}.smoke.test.ts`]),

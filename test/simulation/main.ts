@@ -10,6 +10,7 @@ import { keysSuite } from './keys/keys-suite.ts';
 import { movesSuite } from './moves/moves-suite.ts';
 import { queuesSuite } from './queues/queues-suite.ts';
 import { quorumSuite } from './quorum/quorum-suite.ts';
+import { repairSuite } from './repair/repair-suite.ts';
 import { restoreSuite } from './restores/restore-suite.ts';
 import { runSeed, type SeedResult } from './run-seed.ts';
 import { runScale } from './scale/run-scale.ts';
@@ -108,6 +109,7 @@ try {
   else if (suite === 'client') process.exitCode = await runSuite(clientSuite, args);
   else if (suite === 'keys') process.exitCode = await runSuite(keysSuite, args);
   else if (suite === 'moves') process.exitCode = await runSuite(movesSuite, args);
+  else if (suite === 'repair') process.exitCode = await runSuite(repairSuite, args);
   else if (suite === 'transactions') process.exitCode = await runSuite(transactionsSuite, args);
   else if (suite === 'queues') process.exitCode = await runSuite(queuesSuite, args);
   else if (suite === 'access') process.exitCode = await runSuite(accessSuite, args);
@@ -121,7 +123,7 @@ try {
   else if (suite === 'scale') process.exitCode = await runScale(args);
   else
     throw new Error(
-      `there is no suite ${suite}, but raft, cluster, moves, client, keys, queues, schedules, transactions, access, tiers, whole, restores, copies, deploys and scale`,
+      `there is no suite ${suite}, but raft, cluster, moves, repair, client, keys, queues, schedules, transactions, access, tiers, whole, restores, copies, deploys and scale`,
     );
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);

@@ -47,7 +47,7 @@ export interface SeedSuite<Plan extends PlannedDeps, Result extends SeedOutcome>
   readonly isTelling: (line: string) => boolean;
 }
 
-export const SUITE_USAGE = `npm run sim -- --suite raft|cluster|moves|client|keys|queues|schedules|transactions|access|tiers|whole [options]
+export const SUITE_USAGE = `npm run sim -- --suite raft|cluster|moves|repair|client|keys|queues|schedules|transactions|access|tiers|whole [options]
   --seeds N      how many seeds (1000)
   --from S       the first of them (random)
   --seed S       this one alone; with --trace all that happens in it

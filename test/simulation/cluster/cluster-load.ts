@@ -23,6 +23,10 @@ export interface ClusterLoad {
   readonly checksHealth?: boolean;
   /** Resolves when the load is over, and everybody is answered. */
   run(): Promise<unknown>;
+  /** For a load that loses nodes: brings the cluster back after the storm, in its own way. */
+  recover?(): Promise<void>;
+  /** For such a load: the last checks before the nodes stop. */
+  checkRest?(): Promise<void>;
   /** Reads everything once more, when nothing is written any more. */
   readAll(): Promise<void>;
   /** What is wrong on the disks, when all nodes have stopped in order. */

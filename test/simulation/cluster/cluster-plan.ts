@@ -16,6 +16,8 @@ export interface ClusterShape {
   readonly nodes: number;
   /** Of all nodes. */
   readonly settings: Readonly<Record<string, string>>;
+  /** By node id. Without it, each node has a rack of its own. */
+  readonly sites?: Readonly<Record<number, { readonly rack: string; readonly machine: string }>>;
   /** One node takes so much longer to sync a log than the others: it has more to lose. */
   readonly slowDisk: { readonly id: number; readonly delayMs: number };
   /** The one node on whose disk bits flip; null for none. */

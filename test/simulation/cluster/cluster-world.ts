@@ -21,7 +21,10 @@ export class ClusterWorld {
   readonly cluster: ServerCluster;
   readonly history: History = new History(true);
   readonly scene: Scene;
-  readonly ids: readonly number[];
+  /** The nodes that run, or will start again. */
+  ids: readonly number[];
+  /** Nodes that run on a disk which the cluster may refuse. */
+  readonly refusable = new Set<number>();
   readonly copies: FolderCopies = new FolderCopies(this);
   readonly risky: RiskyTopic;
   readonly undeleted: UndeletedTopic;
@@ -42,7 +45,9 @@ export class ClusterWorld {
   constructor({ seed, shape, faults }: ClusterPlan, print: Print | null) {
     this.risky = new RiskyTopic(
       this,
-      shape.rottingId !== null || faults.some(({ kind }) => kind === 'lost disk'),
+      shape.rottingId !== null ||
+        shape.sites !== undefined ||
+        faults.some(({ kind }) => kind === 'lost disk'),
     );
     this.#shape = shape;
     this.#print = print;
@@ -131,9 +136,10 @@ export class ClusterWorld {
   }
 
   start(id: number): void {
+    if (!this.ids.includes(id)) return;
     this.note(() => `node ${id} starts`);
     const { machine } = this.cluster.nodes.get(id) ?? this.cluster.add(id);
-    const { settings, slowDisk } = this.#shape;
+    const { settings, slowDisk, sites } = this.#shape;
     const { delayMs } = slowDisk;
     if (id === slowDisk.id && delayMs > 0 && !this.isHealed) {
       machine.disk.plan({
@@ -146,8 +152,10 @@ export class ClusterWorld {
     const place = {
       'controller.quorum.voters': this.voters,
       'peer.listener': this.peerAddress(id),
+      'broker.rack': sites?.[id]?.rack ?? `${id}`,
+      ...(sites && { 'broker.machine': sites[id]!.machine }),
     };
-    this.cluster.start(id, { ...settings, ...place, 'broker.rack': `${id}` }).then(
+    this.cluster.start(id, { ...settings, ...place }).then(
       () => this.note(() => `node ${id} serves`),
       (error: unknown) => this.#giveUp(this.cluster.node(id), error),
     );
@@ -238,7 +246,8 @@ export class ClusterWorld {
   /** A node ends because of an error, which only a disk that fails may cause. */
   #giveUp({ id, machine }: ClusterNode, error: unknown): void {
     const { incarnation } = machine;
-    if (!this.#faulty.has(id)) this.complain(`node ${id}: ${textOf(error)}`);
+    if (!this.#faulty.has(id) && !this.refusable.has(id))
+      this.complain(`node ${id}: ${textOf(error)}`);
     this.note(() => `node ${id} gives up: ${String(error)}`);
     this.cluster.scheduler.after(1, () => {
       if (!incarnation.isAlive || machine.incarnation !== incarnation) return;

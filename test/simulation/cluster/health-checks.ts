@@ -18,7 +18,12 @@ const STEP_MS = 1_000;
 const [COPIED, SINGLE] = ['probe.copied', 'probe.single'];
 
 /** What the loads leave behind on purpose. */
-const OF_USERS = ['few-copies', 'history-replaced', 'queue-paused', 'queue-holds-retention'];
+export const OF_USERS: readonly string[] = [
+  'few-copies',
+  'history-replaced',
+  'queue-paused',
+  'queue-holds-retention',
+];
 
 export const HEALTH_COUNTS: readonly string[] = ['health named partition-offline'];
 
@@ -54,7 +59,7 @@ export class HealthChecks {
     const endMs = this.#world.nowMs + DAMPING_MS;
     const expected = hasTinyBudget(this.#world) ? [...OF_USERS, 'memory-low'] : OF_USERS;
     for (;;) {
-      const left = (await this.#check())?.filter(({ kind }) => !expected.includes(kind));
+      const left = (await this.check())?.filter(({ kind }) => !expected.includes(kind));
       if (left?.length === 0) return;
       if (this.#world.nowMs > endMs)
         throw new Error(`all has healed, and health says: ${textOf(left)}`);
@@ -78,11 +83,11 @@ export class HealthChecks {
     for (const probe of probes) void this.#useUntilServed(client, probe, blocked);
     for (let ms = 0; ms < BLOCKED_MS && blocked.size > 0; ms += STEP_MS)
       await cluster.pass(STEP_MS);
-    let problems = await this.#check();
+    let problems = await this.check();
     // One check may meet a starved node just while it runs.
     if ([...blocked].some((probe) => !problems?.some((each) => explains(each, probe)))) {
       await cluster.pass(STEP_MS);
-      const later = await this.#check();
+      const later = await this.check();
       problems = later?.concat(problems ?? []) ?? problems;
     }
     for (const probe of blocked) {
@@ -143,7 +148,7 @@ export class HealthChecks {
   }
 
   /** With a new client, as the command has. Undefined if the check fails. */
-  #check(): Promise<readonly HealthProblem[] | undefined> {
+  check(): Promise<readonly HealthProblem[] | undefined> {
     const check = async () => {
       await using client = await this.#connect();
       return (await client.admin().checkHealth()).problems;
@@ -162,7 +167,7 @@ export class HealthChecks {
   }
 }
 
-const textOf = (problems: readonly HealthProblem[] | undefined): string =>
+export const textOf = (problems: readonly HealthProblem[] | undefined): string =>
   problems === undefined
     ? 'nothing, as it fails'
     : problems.map(({ cause }) => cause).join('; ') || 'all is well';

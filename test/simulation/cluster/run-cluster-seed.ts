@@ -29,7 +29,7 @@ export interface ClusterResult {
 }
 
 /** A seed in which less happens is void. */
-const LEAST = { acknowledged: 150, operations: 500, faults: 20 };
+export const LEAST = { acknowledged: 150, operations: 500, faults: 20 };
 
 /** When all is healed, within so long all serve, and all replicas are in sync. */
 const HEALING_MS = 30_000;
@@ -141,14 +141,7 @@ async function play(
   while (faults.count < least) await cluster.pass(STEP_MS);
   faults.heal();
   world.note(() => 'ALL IS HEALED');
-  await within(world, HEALING_MS, 'not all nodes serve', () => isServing(world));
-  await untilInSync(world);
-  // Such a command would take the node that is cut off for the stopped one that it names.
-  await within(world, HEALING_MS, 'a disk is being replaced', () => faults.replacing === 0);
-  const alone = await isolateOne(plan, world);
-  // That node still takes its replicas for in sync.
-  await untilInSync(world, alone === 1 ? 2 : 1);
-  await degradeOne(plan, world);
+  await (load.recover?.() ?? recover(plan, world, faults));
   await within(
     world,
     finishingMs(world),
@@ -183,7 +176,7 @@ async function play(
   );
   await reading;
   await untilInSync(world);
-  await checkVoters(world);
+  await (load.checkRest?.() ?? checkVoters(world));
   await health?.expectNoProblem();
   const lost = rottedAlone(plan, world);
   for (const id of world.ids) await cluster.stop(id);
@@ -192,6 +185,21 @@ async function play(
     ...load.inspect(),
   );
   if (plan.seed % LASTING_EVERY === 0) await health?.expectBlocksNamed();
+}
+
+async function recover(
+  plan: ClusterPlan,
+  world: ClusterWorld,
+  faults: ClusterFaults,
+): Promise<void> {
+  await within(world, HEALING_MS, 'not all nodes serve', () => isServing(world));
+  await untilInSync(world);
+  // Such a command would take the node that is cut off for the stopped one that it names.
+  await within(world, HEALING_MS, 'a disk is being replaced', () => faults.replacing === 0);
+  const alone = await isolateOne(plan, world);
+  // That node still takes its replicas for in sync.
+  await untilInSync(world, alone === 1 ? 2 : 1);
+  await degradeOne(plan, world);
 }
 
 /**
@@ -243,8 +251,8 @@ async function degradeOne({ faults }: ClusterPlan, world: ClusterWorld): Promise
  * waits for an operator. Only those of deleted topics can be left by now, as all others are in
  * sync.
  */
-function rottedAlone({ shape }: ClusterPlan, { cluster }: ClusterWorld): Set<string> {
-  const names = deletedTopics(cluster.node(1).server!.image).flatMap(({ name, partitions }) =>
+function rottedAlone({ shape }: ClusterPlan, { cluster, ids }: ClusterWorld): Set<string> {
+  const names = deletedTopics(cluster.node(ids[0]!).server!.image).flatMap(({ name, partitions }) =>
     partitions.flatMap(({ leader, isr, eligible }, partition) =>
       leader === null && `${[...isr, ...eligible]}` === `${shape.rottingId}`
         ? partitionName({ topic: name, partition })
@@ -281,7 +289,7 @@ async function within(
 }
 
 /** All replicas of all partitions are in sync, and somebody leads. */
-async function untilInSync(world: ClusterWorld, asked = 1): Promise<void> {
+async function untilInSync(world: ClusterWorld, asked = world.ids[0]!): Promise<void> {
   const { cluster } = world;
   const endMs = cluster.scheduler.nowMs + HEALING_MS;
   for (;;) {

@@ -1,0 +1,28 @@
+import { VarveError } from '../../../src/client/errors.ts';
+import { connected } from '../actors/scene.ts';
+import type { Stage } from './stage.ts';
+
+export const SINGLE = 'single';
+const PINNED = 'pinned';
+const CALL = { timeoutMs: 1_000 };
+
+/**
+ * Makes the topics that balancing must leave alone, although it would gain by moving them. If the
+ * storm comes first, a seed does without.
+ */
+export async function createFixedTopics(stage: Stage): Promise<void> {
+  const { scene, ids } = stage.world;
+  await using client = await connected(scene);
+  const admin = client.admin();
+  const first = scene.random.fork('pins').below(ids.length - 2);
+  const replicaIds = ids.slice(first, first + 3);
+  const partitions = [0, 1].map((partition) => ({ topic: PINNED, partition, replicaIds }));
+  try {
+    await admin.createTopic({ name: PINNED, partitionCount: 2, replicationFactor: 3 }, CALL);
+    await admin.reassignPartitions({ partitions }, CALL);
+    if (stage.plan.hasSingle)
+      await admin.createTopic({ name: SINGLE, partitionCount: 1, replicationFactor: 1 }, CALL);
+  } catch (error) {
+    if (!VarveError.is(error)) throw error;
+  }
+}

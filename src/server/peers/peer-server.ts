@@ -412,23 +412,18 @@ async function letIn(quorum: MetadataQuorum, image: MetadataImage, member: Membe
   const { configuration } = quorum.status;
   if (isMember(configuration, member)) return;
   const namesake = memberOf(configuration, member.id);
-  // It could not register. While it stays empty, the controller may replace the old data directory.
-  if (
-    namesake === undefined &&
-    canRepair(image) &&
-    hasOtherDirectory(image, member.id, member.directoryId)
-  ) {
+  if (namesake !== undefined && isVoter(configuration, namesake)) {
+    const detail = `node ${member.id} is a voter with data directory ${namesake.directoryId}, this one is ${member.directoryId}: ${lostDisk(member.id)}`;
+    throw new ApiError(Errors.INVALID_REQUEST, detail);
+  }
+  // It could not register. An empty one must stay empty, so that the controller may replace the old
+  // data directory. One that was replaced must not learn the metadata, which would change its logs.
+  if (canRepair(image) && hasOtherDirectory(image, member.id, member.directoryId)) {
     const detail = `broker ${member.id} has partitions in another data directory: ${lostDisk(member.id)}`;
     throw new ApiError(Errors.INVALID_REQUEST, detail);
   }
-  if (namesake !== undefined) {
-    if (isVoter(configuration, namesake)) {
-      const detail = `node ${member.id} is a voter with data directory ${namesake.directoryId}, this one is ${member.directoryId}: ${lostDisk(member.id)}`;
-      throw new ApiError(Errors.INVALID_REQUEST, detail);
-    }
-    // A learner has no vote, so it can be replaced even if its disk has lost data.
-    await change(quorum, { kind: 'remove', member: namesake });
-  }
+  // A learner has no vote, so it can be replaced even if its disk has lost data.
+  if (namesake !== undefined) await change(quorum, { kind: 'remove', member: namesake });
   await change(quorum, { kind: 'add-learner', member });
 }
 

@@ -5,6 +5,7 @@ import type { FaultKind, PlannedFault } from './cluster-plan.ts';
 import type { ClusterWorld } from './cluster-world.ts';
 import { snapshotLogs } from './older-disk.ts';
 import { SickNodes } from './sick-nodes.ts';
+import { wipeUnasked } from './unasked-wipe.ts';
 
 /**
  * How long what is broken stays so: too short to be noticed, or long enough for others to take
@@ -196,10 +197,15 @@ export class ClusterFaults {
 
   #loseDisk(id: number, random: SimulatedRandom): boolean {
     if (!this.#world.isAlive(id)) return false;
+    // Two empty voters are a lost majority, so the second disk only loses its power.
+    if (this.#world.wipesUnasked && this.replacing > 0) return this.#crash(id, 'power', 500);
     this.#world.crash(id, 'power');
     this.replacing++;
+    const replacing = this.#world.wipesUnasked
+      ? wipeUnasked(this.#world, id)
+      : this.#replace(id, random);
     // The controller goes on with a command whose caller has lost its connection.
-    void this.#replace(id, random).finally(() =>
+    void replacing.finally(() =>
       this.#world.cluster.scheduler.after(REPLACING_MS, () => this.replacing--),
     );
     return true;

@@ -24,6 +24,8 @@ export interface ClusterShape {
   readonly rottingId: number | null;
   /** The one node whose disk comes back older; null for none. */
   readonly olderId: number | null;
+  /** Whether a lost disk is wiped without `broker replace`. */
+  readonly wipesUnasked?: boolean;
   /** How long the faults last. */
   readonly stormMs: number;
 }

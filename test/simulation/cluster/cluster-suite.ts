@@ -4,6 +4,7 @@ import { type ClusterPlan, drawPlan } from './cluster-plan.ts';
 import { ClusterTotals, SEEDS_FOR_TOTALS } from './cluster-totals.ts';
 import { type ClusterResult, runPlan, voidReason } from './run-cluster-seed.ts';
 import { withSickNodes } from './sick-nodes.ts';
+import { withUnaskedWipes } from './unasked-wipe.ts';
 
 /** Whole clusters and those who use them. */
 export const clusterSuite: SeedSuite<ClusterPlan, ClusterResult> = {
@@ -11,7 +12,7 @@ export const clusterSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: SEEDS_FOR_TOTALS,
   makeTotals: () => new ClusterTotals(),
-  drawPlan: (seed) => withSickNodes(drawPlan(seed)),
+  drawPlan: (seed) => withUnaskedWipes(withSickNodes(drawPlan(seed))),
   runPlan,
   voidReason,
   minimise: async (plan, runs, fails) => {

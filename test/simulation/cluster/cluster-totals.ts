@@ -15,6 +15,7 @@ const NEEDED: readonly string[] = [
   'a broker is no longer degraded',
   ...HEALTH_COUNTS,
   'disks replaced',
+  'an empty data directory replaces that of a broker',
   'copies refused',
   'copies that served apart',
   'unclean elections',

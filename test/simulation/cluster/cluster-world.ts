@@ -88,6 +88,10 @@ export class ClusterWorld {
     return this.#shape.rottingId;
   }
 
+  get wipesUnasked(): boolean {
+    return this.#shape.wipesUnasked === true;
+  }
+
   get nowMs(): number {
     return this.cluster.scheduler.nowMs;
   }

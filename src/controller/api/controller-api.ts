@@ -23,7 +23,13 @@ import { alterQuotas } from '../access/quotas.ts';
 import { alterUsers } from '../access/users.ts';
 import { allocateProducerIds } from '../brokers/allocate-producer-ids.ts';
 import type { BrokerHeartbeat, HeartbeatResponse } from '../brokers/heartbeat.ts';
-import { changeVoters, giveUpNode, registerNode, removeNode } from '../brokers/node-replacement.ts';
+import {
+  changeVoters,
+  giveUpNode,
+  registerNode,
+  removeNode,
+  removeVoter,
+} from '../brokers/node-replacement.ts';
 import type { BrokerRegistration } from '../brokers/register-broker.ts';
 import type { Controller } from '../controller.ts';
 import { changeIsr, type IsrRequest } from '../partitions/change-isr.ts';
@@ -552,8 +558,7 @@ export const operations: {
   },
   removeVoter: {
     isRepeatable: never,
-    run: ({ controller, quorum }, id, force) =>
-      changeVoters(controller, quorum, id, () => quorum.removeVoter(id, force)),
+    run: ({ controller, quorum }, id, force) => removeVoter(controller, quorum, id, force),
   },
   transferLeadership: {
     // If the response was lost, the node leads already, and the repetition succeeds.

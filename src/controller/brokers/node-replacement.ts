@@ -8,7 +8,7 @@ import type { QuorumMember } from '../api/quorum-api.ts';
 import type { Controller } from '../controller.ts';
 import type { QuorumAdmin } from '../quorum-admin.ts';
 import { type BrokerRegistration, registerBroker } from './register-broker.ts';
-import { replaceBroker } from './replace-broker.ts';
+import { replaceBroker, withoutVote } from './replace-broker.ts';
 import { unregisterBroker } from './unregister-broker.ts';
 
 // A node first joins the quorum and then registers as a broker, and it can die in between. So the
@@ -123,6 +123,22 @@ export const changeVoters = (
         'an operator changes the voters',
       );
     await change();
+  });
+
+/** Removes a member. If its data directory was given up, the replacement gets no vote either. */
+export const removeVoter = (
+  controller: Controller,
+  quorum: QuorumAdmin,
+  id: NodeId,
+  force: boolean,
+): Promise<void> =>
+  changeVoters(controller, quorum, id, async () => {
+    await quorum.removeVoter(id, force);
+    if (controller.image.brokers.get(id)?.lostAs !== 'voter') return;
+    await controller.write(
+      (image, position) => ({ records: withoutVote(image, position, id), response: undefined }),
+      `an operator has removed voter ${id}`,
+    );
   });
 
 /** Registers a broker. If it replaces a lost voter, it gets the vote. */

@@ -46,21 +46,33 @@ export function replaceBroker(
   return { records: [...records, lostRecord(broker, position, role)], response: undefined };
 }
 
-/** Says that the broker's data directory is given up, and which role its replacement gets. */
-export const lostRecord = (
+/** Lets the replacement of a lost voter come as an observer. */
+export function withoutVote(
+  image: MetadataImage,
+  position: number,
+  nodeId: NodeId,
+): MetadataRecord[] {
+  const broker = image.brokers.get(nodeId);
+  return broker?.lostAs === 'voter' ? [lostRecord(broker, position, 'observer')] : [];
+}
+
+function lostRecord(
   broker: BrokerImage,
   position: number,
-  role: 'voter' | 'observer',
-): MetadataRecord => ({
-  type: 'register-broker',
-  ...broker,
-  lostAs: role,
-  // If a process still runs on the directory, its epoch is now stale.
-  brokerEpoch: brokerEpoch(position),
-  incarnationId: '',
-  statePosition: brokerEpoch(position),
-  servedEpoch: NO_BROKER_EPOCH,
-});
+  lostAs: 'voter' | 'observer',
+): MetadataRecord {
+  const epoch = brokerEpoch(position);
+  return {
+    type: 'register-broker',
+    ...broker,
+    lostAs,
+    // If a process still runs on the directory, its epoch is now stale.
+    brokerEpoch: epoch,
+    incarnationId: '',
+    statePosition: epoch,
+    servedEpoch: NO_BROKER_EPOCH,
+  };
+}
 
 /**
  * The replicas of a broker that have every safe record.

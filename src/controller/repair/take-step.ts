@@ -5,7 +5,7 @@ import { ApiError } from '../../model/errors.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import { isCordoned } from '../brokers/cordon.ts';
 import { giveUpNode } from '../brokers/node-replacement.ts';
-import { lostRecord } from '../brokers/replace-broker.ts';
+import { withoutVote } from '../brokers/replace-broker.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import type { Controller } from '../controller.ts';
 import { move } from '../partitions/reassign-partitions.ts';
@@ -45,11 +45,9 @@ export async function takeStep(step: Step, reason: string, context: StepContext)
       const owedVote = 'heirId' in step ? { fromId: step.fromId, heirId: step.heirId } : undefined;
       const decide = (plan: ChangePlan): void => {
         if (!holds(plan.image, voteNeeds)) return;
-        const from = owedVote && plan.image.brokers.get(owedVote.fromId);
         plan.addWithoutLimit([repairRecord(plan.image, { owedVote })]);
         // A replacement that comes after all must not get the vote, too.
-        if (from?.lostAs === 'voter')
-          plan.addWithoutLimit([lostRecord(from, plan.position, 'observer')]);
+        if (owedVote) plan.addWithoutLimit(withoutVote(plan.image, plan.position, owedVote.fromId));
       };
       return await controller.plan(false, decide, reason);
     }

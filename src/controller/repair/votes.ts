@@ -30,19 +30,19 @@ function payOff(situation: Situation, fromId: NodeId, heirId: NodeId): Need {
     situation.members.find(({ nodeId, role }) => nodeId === id && role === 'voter');
   const from = voterOf(fromId);
   if (from ? from.isHeardOf : voterOf(heirId))
-    return passing(situation, fromId, heirId, { kind: 'settle-vote' });
+    return passing(fromId, heirId, { kind: 'settle-vote' });
   const heirs = heirsOf(situation, fromId);
   const heir = heirs.find(({ nodeId }) => nodeId === heirId);
   if (heir === undefined) return withHeir(situation, fromId, heirs);
   const step: Step = from
     ? { kind: 'remove-voter', member: from }
     : { kind: 'promote', member: heir };
-  return passing(situation, fromId, heirId, step);
+  return passing(fromId, heirId, step);
 }
 
 function withHeir(situation: Situation, fromId: NodeId, [heir]: readonly QuorumMember[]): Need {
   if (heir !== undefined)
-    return passing(situation, fromId, heir.nodeId, {
+    return passing(fromId, heir.nodeId, {
       kind: 'owe-vote',
       fromId,
       heirId: heir.nodeId,
@@ -55,16 +55,12 @@ function withHeir(situation: Situation, fromId: NodeId, [heir]: readonly QuorumM
   };
 }
 
-function passing({ members }: Situation, fromId: NodeId, heirId: NodeId, step: Step): Need {
-  const isVoter = members.some(({ nodeId, role }) => nodeId === fromId && role === 'voter');
-  const remove = isVoter ? `"varve quorum remove-voter ${fromId}" and ` : '';
-  return {
-    cause: `voter ${fromId} has been gone, and node ${heirId} can take its vote`,
-    nextStep: `start it, or run ${remove}"varve quorum add-voter ${heirId}"`,
-    nodeIds: [fromId],
-    step,
-  };
-}
+const passing = (fromId: NodeId, heirId: NodeId, step: Step): Need => ({
+  cause: `voter ${fromId} has been gone, and node ${heirId} can take its vote`,
+  nextStep: `start it, or run "varve quorum remove-voter ${fromId}" and "varve quorum add-voter ${heirId}"`,
+  nodeIds: [fromId],
+  step,
+});
 
 /** The observers that keep the spread of the voters, the best first. */
 function heirsOf(situation: Situation, fromId: NodeId): QuorumMember[] {

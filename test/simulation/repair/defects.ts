@@ -86,7 +86,9 @@ export class Defects {
     const { voters, spread, image } = this.#stage;
     for (const id of voters) {
       if (!this.#mishaps.lost.has(id)) continue;
-      const isOwed = this.#isOn && spread.gain(voters, id, this.#takers) >= 0;
+      // The controller leaves the vote of a disk that was given up to its replacement.
+      const isKept = image.brokers.get(nodeId(id))?.lostAs === 'voter';
+      const isOwed = this.#isOn && !isKept && spread.gain(voters, id, this.#takers) >= 0;
       const namedBy = isOwed ? undefined : [...NEEDED, 'voter-missing'];
       yield { what: `voter ${id} is lost`, namedBy, nodeId: id };
     }

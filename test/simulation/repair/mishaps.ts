@@ -1,5 +1,4 @@
-import { isActive } from '../../../src/metadata/image.ts';
-import { nodeId } from '../../../src/model/ids.ts';
+import type { NodeId } from '../../../src/model/ids.ts';
 import { VOTERS } from '../cluster/cluster-plan.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import type { Mishap, MishapKind } from './repair-plan.ts';
@@ -9,6 +8,8 @@ import { Volumes } from './volumes.ts';
 
 /** When a mishap is tried again that was not possible. */
 const AGAIN_MS = 500;
+/** Shorter than most steps of a repair. */
+const AIM_MS = 3;
 
 /** The faults that do not end with the storm, and growth. */
 export class Mishaps {
@@ -73,17 +74,43 @@ export class Mishaps {
         this.grow(rack !== '' && random.chance(0.3) ? 'extra' : rack);
       return true;
     },
+    'loss within a repair': (id, random) => {
+      const cause = random.pick(['empty disk', 'lost node', 'growth'] as const);
+      if (!this.#actions[cause](id, random)) return false;
+      this.#aim(random);
+      return true;
+    },
   };
 
+  /** Chance hardly ever hits a node while it takes over a disk, a vote or a replica. */
+  #aim(random: SimulatedRandom): void {
+    const { image, world } = this.#stage;
+    const [id] = [
+      ...[...image.brokers.values()].flatMap(({ nodeId, lostAs }) => (lostAs ? nodeId : [])),
+      ...(image.repair?.owedVote ? [image.repair.owedVote.heirId] : []),
+      ...[...image.topics.values()].flatMap(({ partitions }) =>
+        partitions.flatMap(({ adding }) => adding),
+      ),
+    ].filter((each) => world.ids.includes(each));
+    if (id === undefined) this.#after(AIM_MS, () => this.#aim(random));
+    else
+      this.#after(
+        random.below(random.pick([1, 1_000])),
+        () => world.ids.includes(id) && this.#lose([id], random),
+      );
+  }
+
   #unmount(id: number): boolean {
-    if (!this.#maySpare([id])) return false;
+    if (!this.#isSound(id) || !this.#maySpare([id])) return false;
     this.volumes.unmount(id);
     return true;
   }
 
   #lose(ids: readonly number[], random: SimulatedRandom): boolean {
-    const { world, plan } = this.#stage;
-    if (!this.#maySpare(ids) || world.ids.length - ids.length < 2) return false;
+    const { world, plan, image } = this.#stage;
+    const isNew = (id: number): boolean => !image.brokers.has(id as NodeId);
+    // The cluster cannot miss a node that it has never known.
+    if (ids.some(isNew) || !this.#maySpare(ids) || world.ids.length - ids.length < 2) return false;
     for (const id of ids) {
       if (world.isAlive(id)) world.crash(id, 'power');
       this.lost.add(id);
@@ -99,16 +126,11 @@ export class Mishaps {
 
   /** One listed voter keeps its disk. The others find the cluster through it, and form no new one. */
   #maySpare(ids: readonly number[]): boolean {
-    const stage = this.#stage;
-    const isSound = (id: number): boolean => !this.lost.has(id) && !this.volumes.isOpen(id);
-    const isUp = (id: number): boolean =>
-      stage.serves(id) && isActive(stage.image.brokers.get(nodeId(id)));
-    return (
-      ids.every(isSound) &&
-      ids.every((id) => stage.image.brokers.get(nodeId(id))?.lostAs === undefined) &&
-      isUp(ids[0]!) &&
-      VOTERS.some((id) => isSound(id) && !ids.includes(id))
-    );
+    return VOTERS.some((id) => this.#isSound(id) && !ids.includes(id));
+  }
+
+  #isSound(id: number): boolean {
+    return !this.lost.has(id) && !this.volumes.isOpen(id);
   }
 
   #after(ms: number, fn: () => void): void {

@@ -7,6 +7,7 @@ export const MISHAP_KINDS = [
   'lost node',
   'lost zone',
   'growth',
+  'loss within a repair',
 ] as const;
 export type MishapKind = (typeof MISHAP_KINDS)[number];
 

@@ -1,5 +1,3 @@
-import { runPlanning } from './planning.ts';
-import { runRepair } from './repair.ts';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,8 +18,10 @@ import { runMemory, STATE_LOADS } from './memory/main.ts';
 import { ClusterNodes } from './nodes.ts';
 import { pauseLoads } from './pause-loads.ts';
 import { runPauses } from './pauses.ts';
+import { runPlanning } from './planning.ts';
 import { recordFailover } from './record-failover.ts';
 import { refill } from './refill.ts';
+import { runRepair } from './repair.ts';
 import { rollingRestart } from './rolling.ts';
 import { runSchedules } from './schedules.ts';
 import { runStoreCopies } from './store-copies.ts';

@@ -10,7 +10,9 @@ const PARTITIONS = 100_000;
 /** What the decisions of automatic repair cost a controller of 100 simulated brokers. */
 export async function runPlanning(): Promise<number> {
   for (const perTopic of [100, 10]) {
-    console.log(`${BROKERS} brokers in three racks, ${PARTITIONS / perTopic} topics of ${perTopic} partitions`);
+    console.log(
+      `${BROKERS} brokers in three racks, ${PARTITIONS / perTopic} topics of ${perTopic} partitions`,
+    );
     const model = RepairModel.of('abc'.repeat(BROKERS).slice(0, BROKERS - 1));
     model.createMany(PARTITIONS / perTopic, perTopic);
     await measure('a look at a balanced cluster', needsOf(model.situation()));
@@ -40,7 +42,10 @@ async function measure(name: string, steps: Generator<void, unknown>): Promise<v
       work();
     });
   };
-  await inSlices(steps, { clock: env.clock, timers: { ...env.timers, nextTurn } as typeof env.timers });
+  await inSlices(steps, {
+    clock: env.clock,
+    timers: { ...env.timers, nextTurn } as typeof env.timers,
+  });
   slicesMs.push(cpuMs() - beganMs);
   slicesMs.sort((a, b) => a - b);
   const total = slicesMs.reduce((a, b) => a + b);

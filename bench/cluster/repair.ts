@@ -23,7 +23,10 @@ const LIMIT_MS = 300_000;
  */
 export async function runRepair(folder: string, gib: number): Promise<number> {
   const settings = ['cluster.repair=balance', `cluster.repair.delay.ms=${DELAY_MS}`];
-  const nodes = new ClusterNodes(folder, [1, 2, 3, 4, 5, 6], loopback, { settings, voterIds: [1, 2, 3] });
+  const nodes = new ClusterNodes(folder, [1, 2, 3, 4, 5, 6], loopback, {
+    settings,
+    voterIds: [1, 2, 3],
+  });
   try {
     await Promise.all([1, 2, 3].map((id) => nodes.start(id)));
     await using client = await connect({ brokers: nodes.ids.map((id) => nodes.address(id)) });
@@ -33,7 +36,12 @@ export async function runRepair(folder: string, gib: number): Promise<number> {
   }
 }
 
-async function play(nodes: ClusterNodes, client: Client, folder: string, gib: number): Promise<number> {
+async function play(
+  nodes: ClusterNodes,
+  client: Client,
+  folder: string,
+  gib: number,
+): Promise<number> {
   const admin = client.admin();
   for (const [name, partitionCount] of Object.entries(TOPICS))
     await admin.createTopic({ name, partitionCount });
@@ -45,7 +53,9 @@ async function play(nodes: ClusterNodes, client: Client, folder: string, gib: nu
     const beganMs = performance.now();
     const { p50, p99 } = await steady.during(work());
     const seconds = (performance.now() - beganMs) / 1000;
-    console.log(`${name}: ${seconds.toFixed(1)} s; p50 ${p50!.toFixed(1)} ms, p99 ${p99!.toFixed(1)} ms`);
+    console.log(
+      `${name}: ${seconds.toFixed(1)} s; p50 ${p50!.toFixed(1)} ms, p99 ${p99!.toFixed(1)} ms`,
+    );
     return p50!;
   };
   await steady.during(sleep(USUAL_MS));
@@ -75,18 +85,25 @@ async function play(nodes: ClusterNodes, client: Client, folder: string, gib: nu
 
   await phase(`node 2 dies, and is replaced after ${DELAY_MS / 1000} s`, async () => {
     await nodes.end(2, 'SIGKILL');
-    await until('the rebuild', async () => (await isWhole(admin, 5)) && (await liveVoters(admin)) === 3);
+    await until(
+      'the rebuild',
+      async () => (await isWhole(admin, 5)) && (await liveVoters(admin)) === 3,
+    );
   });
   const { sent, failed } = await load.stop();
-  const lost = oldCount + sent - (await countRecords(client, 'old')) - (await countRecords(client, 'small'));
-  console.log(`${oldCount + sent} records were acknowledged, ${lost} are missing; ${failed} sends failed`);
+  const lost =
+    oldCount + sent - (await countRecords(client, 'old')) - (await countRecords(client, 'small'));
+  console.log(
+    `${oldCount + sent} records were acknowledged, ${lost} are missing; ${failed} sends failed`,
+  );
   return lost === 0 && failed === 0 ? 0 : 1;
 }
 
 async function fill(client: Client, records: number): Promise<void> {
   const [values, producer] = [new ValuePool(RECORD_BYTES, 4_096), client.producer()];
   let count = 0;
-  const send = () => producer.send({ topic: 'old', partition: count++ % TOPICS.old, value: values.next() });
+  const send = () =>
+    producer.send({ topic: 'old', partition: count++ % TOPICS.old, value: values.next() });
   await new Saturation(send, 1_024).runThrough(records);
 }
 
@@ -94,7 +111,11 @@ function countedLoad(client: Client) {
   const producer = client.producer({ value: 'string' });
   const sends: Promise<boolean>[] = [];
   const timer = setInterval(() => {
-    const record = { topic: 'small', partition: sends.length % TOPICS.small, value: `${sends.length}` };
+    const record = {
+      topic: 'small',
+      partition: sends.length % TOPICS.small,
+      value: `${sends.length}`,
+    };
     sends.push(producer.send(record).then(Boolean, () => false));
   }, 20);
   return {
@@ -108,7 +129,8 @@ function countedLoad(client: Client) {
 
 async function countRecords(client: Client, topic: string): Promise<number> {
   let count = 0;
-  for await (const _ of client.consumer({ topics: [topic], from: 'earliest', until: 'end' })) count++;
+  for await (const _ of client.consumer({ topics: [topic], from: 'earliest', until: 'end' }))
+    count++;
   return count;
 }
 
@@ -123,11 +145,15 @@ const replicasOf = async (admin: Admin): Promise<Set<string>> =>
 async function isWhole(admin: Admin, nodeCount: number): Promise<boolean> {
   const partitions = await listPartitions(admin, {});
   const holders = new Set(partitions.flatMap(({ replicaIds }) => replicaIds));
-  return holders.size === nodeCount && partitions.every((each) => !isMoving(each) && each.isrIds.length === 3);
+  return (
+    holders.size === nodeCount &&
+    partitions.every((each) => !isMoving(each) && each.isrIds.length === 3)
+  );
 }
 
 const liveVoters = async (admin: Admin): Promise<number> =>
-  (await admin.describeQuorum()).members.filter(({ role, heardOf }) => role === 'voter' && heardOf).length;
+  (await admin.describeQuorum()).members.filter(({ role, heardOf }) => role === 'voter' && heardOf)
+    .length;
 
 async function until(what: string, isDone: () => Promise<boolean>): Promise<void> {
   for (const endMs = performance.now() + LIMIT_MS; !(await isDone()); await sleep(250))

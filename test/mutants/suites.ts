@@ -237,7 +237,11 @@ const all: readonly Suite[] = [
   ),
   vitest('sync-scenarios', ['test/simulation/scenarios/sync-scenarios.smoke.test.ts']),
   vitest('tier-scenarios', ['test/simulation/scenarios/tiers.smoke.test.ts']),
-  vitest('repair-model', ['test/unit/controller/repair', 'test/unit/placement', 'test/property/repair']),
+  vitest('repair-model', [
+    'test/unit/controller/repair',
+    'test/unit/placement',
+    'test/property/repair',
+  ]),
   vitest('rebalance', ['test/property/rebalance', 'test/unit/cli/commands/cluster/rebalance']),
   vitest('transaction-rules', ['test/unit/transaction']),
   vitest('transaction-shards', ['test/unit/broker/transactions']),

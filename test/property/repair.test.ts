@@ -18,16 +18,27 @@ async function eachSeed(count: number, check): Promise<void> {
 /** Machines with one to three nodes each, in racks or not. The first nodes of three machines vote. */
 function drawCluster(random, factors) {
   const model = RepairModel.of('');
-  const [racks, perMachine] = [random.pick([' ', ' ', 'ab', 'abc', 'abcd']), random.pick([1, 1, 2, 3])];
+  const [racks, perMachine] = [
+    random.pick([' ', ' ', 'ab', 'abc', 'abcd']),
+    random.pick([1, 1, 2, 3]),
+  ];
   let machines = 0;
   const grow = () => {
     for (let at = 0; at < perMachine; at++)
-      model.join(racks[machines % racks.length], { machine: `m${machines}`, isVoter: machines < 3 && at === 0 });
+      model.join(racks[machines % racks.length], {
+        machine: `m${machines}`,
+        isVoter: machines < 3 && at === 0,
+      });
     machines++;
   };
   for (let count = random.between(3, 6); count > 0; count--) grow();
   for (let at = random.between(3, 12); at > 0; at--)
-    model.create(`t${at}`, random.pick([1, 1, 1, 3, 6, 12, 32]), random.pick(factors), random.between(10, 1_000));
+    model.create(
+      `t${at}`,
+      random.pick([1, 1, 1, 3, 6, 12, 32]),
+      random.pick(factors),
+      random.between(10, 1_000),
+    );
   return { model, grow, isFlat: racks === ' ' };
 }
 
@@ -51,7 +62,14 @@ test('growth ends even, with few more copies than the fewest possible', () =>
     const [inAll, ...ofTopics] = after.map((counts, at) =>
       counts.reduce((sum, count, rank) => sum + Math.max(0, count - before[at][rank]), 0),
     );
-    expect(model.copies).toBeLessThanOrEqual(1.35 * Math.max(inAll, ofTopics.reduce((a, b) => a + b)) + 1);
+    expect(model.copies).toBeLessThanOrEqual(
+      1.35 *
+        Math.max(
+          inAll,
+          ofTopics.reduce((a, b) => a + b),
+        ) +
+        1,
+    );
     if (isFlat) expect(Math.max(...after.map(spread))).toBeLessThanOrEqual(1);
     expect(model.weaknesses().map(({ kind }) => kind)).not.toContain('replicas-together');
   }));
@@ -61,8 +79,12 @@ test('after any faults the cluster becomes whole, and no step has made it worse'
     const { model, grow } = drawCluster(random, [1, 2, 3, 3, 3]);
     const used = model.usedBytes();
     if (random.chance(0.5))
-      for (const [id, node] of model.nodes) node.totalBytes = 100 + used.get(id) * (1 + random.below(10) / 8);
-    const singles = () => model.partitions.filter(({ replicas }) => replicas.length === 1).map(({ replicas }) => replicas);
+      for (const [id, node] of model.nodes)
+        node.totalBytes = 100 + used.get(id) * (1 + random.below(10) / 8);
+    const singles = () =>
+      model.partitions
+        .filter(({ replicas }) => replicas.length === 1)
+        .map(({ replicas }) => replicas);
     const singlesBefore = singles();
     const liveVoters = () => model.voters.filter((id) => model.isUp(id));
     for (let minute = 0; minute < 120; minute++, model.nowMs += MINUTE_MS) {
@@ -70,7 +92,10 @@ test('after any faults the cluster becomes whole, and no step has made it worse'
       const { rack } = model.nodes.get(id);
       if (event < 3) model.crash(id);
       else if (event < 6) model.wipe(id);
-      else if (event < 7) model.crash(...[...model.nodes].flatMap(([each, node]) => (node.rack === rack ? each : [])));
+      else if (event < 7)
+        model.crash(
+          ...[...model.nodes].flatMap(([each, node]) => (node.rack === rack ? each : [])),
+        );
       else if (event < 30) model.start(id);
       else if (event < 31) model.elect();
       else if (event < 32) grow();
@@ -103,19 +128,23 @@ async function checkedStep(model): Promise<void> {
     if (!(error instanceof ApiError)) throw error;
   });
   if (kind === undefined) return;
-  const racksOf = (ids) => new Set(ids.map((id) => model.nodes.get(id).rack || model.nodes.get(id).machine)).size;
+  const racksOf = (ids) =>
+    new Set(ids.map((id) => model.nodes.get(id).rack || model.nodes.get(id).machine)).size;
   const filled = model.usedBytes();
   const targets = new Set();
   for (const [at, after] of model.partitions.entries()) {
     const { replicas, adding, isr, eligible, leader } = before[at];
     const original = replicas.filter((id) => !adding.includes(id));
-    expect(racksOf(targetOf(after))).toBeGreaterThanOrEqual(Math.min(racksOf(targetOf(before[at])), racksOf(original)));
+    expect(racksOf(targetOf(after))).toBeGreaterThanOrEqual(
+      Math.min(racksOf(targetOf(before[at])), racksOf(original)),
+    );
     if (leader === null) expect([...after.isr, ...after.eligible]).toEqual([...isr, ...eligible]);
     for (const id of after.adding) {
       filled.set(id, filled.get(id) + model.sizes.get(after.topic.name));
       if (!adding.includes(id)) targets.add(id);
     }
   }
-  for (const id of targets) expect(filled.get(id)).toBeLessThanOrEqual(0.8 * (model.nodes.get(id).totalBytes ?? Infinity));
+  for (const id of targets)
+    expect(filled.get(id)).toBeLessThanOrEqual(0.8 * (model.nodes.get(id).totalBytes ?? Infinity));
   expect(model.voters.length).toBeLessThanOrEqual(3);
 }

@@ -23,7 +23,10 @@ export function finish(steps) {
 function addTopic(plan, name: string, count: number, factor: number): void {
   const topicId = name.padEnd(22, 'w');
   const placed = placePartitions(plan, [], { configs: new Map() }, { count, factor });
-  plan.addWithoutLimit([{ type: 'topic', topicId, name }, ...newPartitions(plan.image, topicId, 0, placed)]);
+  plan.addWithoutLimit([
+    { type: 'topic', topicId, name },
+    ...newPartitions(plan.image, topicId, 0, placed),
+  ]);
 }
 
 /**
@@ -149,7 +152,9 @@ export class RepairModel extends ClusterMetadata {
 
   /** Where the partitions of a topic will be: `123 231`. */
   targets(name: string): string {
-    return topicByName(this.image, name).partitions.map((each) => targetOf(each).join('')).join(' ');
+    return topicByName(this.image, name)
+      .partitions.map((each) => targetOf(each).join(''))
+      .join(' ');
   }
 
   get isMoving(): boolean {
@@ -175,7 +180,10 @@ export class RepairModel extends ClusterMetadata {
   }
 
   evidence() {
-    const [used, replicas] = [this.usedBytes(), new Map([...this.nodes.keys()].map((id) => [id, []]))];
+    const [used, replicas] = [
+      this.usedBytes(),
+      new Map([...this.nodes.keys()].map((id) => [id, []])),
+    ];
     for (const { topic, index, leader, leaderEpoch } of this.partitions) {
       const servedEpoch = this.waiting.has(topic.name) ? undefined : leaderEpoch;
       const bytes = this.sizes.get(topic.name) ?? 0;
@@ -183,7 +191,8 @@ export class RepairModel extends ClusterMetadata {
     }
     const [reports, directories] = [new Map(), new Map()];
     for (const [id, { totalBytes, directoryId, isElsewhere }] of this.nodes) {
-      const disk = totalBytes === undefined ? {} : { totalBytes, freeBytes: totalBytes - used.get(id) };
+      const disk =
+        totalBytes === undefined ? {} : { totalBytes, freeBytes: totalBytes - used.get(id) };
       this.observer.noteDisk(id, disk);
       directories.set(id, isElsewhere ? '' : directoryId);
       if (this.isUp(id) && !this.silent.has(id))
@@ -251,7 +260,8 @@ export class RepairModel extends ClusterMetadata {
     const has = ({ id, directoryId }) => this.members.get(id)?.directoryId === directoryId;
     return {
       here: { members },
-      probe: async (member) => (has(member) ? (this.isUp(member.id) ? 'running' : 'stopped') : 'no-member'),
+      probe: async (member) =>
+        has(member) ? (this.isUp(member.id) ? 'running' : 'stopped') : 'no-member',
       whileLeaving: (_, steps) => steps(),
       whileChangingVoters: (steps) => steps(),
       removeMember: async (member) => has(member) && this.members.delete(member.id),

@@ -115,7 +115,7 @@ export const changeVoters = (
   change: () => Promise<void>,
 ): Promise<void> =>
   quorum.whileChangingVoters(async () => {
-    // A mistyped id is refused, and must change nothing.
+    // A mistyped id must change nothing.
     const isMember = quorum.here.members.some(({ nodeId }) => nodeId === id);
     if (isMember && controller.image.repair?.owedVote !== undefined)
       await controller.write(

@@ -2,7 +2,7 @@ import type { HealthProblem } from '../../../src/client/main.ts';
 import { isCordoned } from '../../../src/controller/brokers/cordon.ts';
 import { isActive, type TopicImage, topicState } from '../../../src/metadata/image.ts';
 import { isMoving, targetOf } from '../../../src/metadata/partition-health.ts';
-import { marksOf } from '../../../src/metadata/repair.ts';
+import { marksOf } from '../../../src/metadata/repair-state.ts';
 import { nodeId } from '../../../src/model/ids.ts';
 import { VOTERS } from '../cluster/cluster-plan.ts';
 import type { Mishaps } from './mishaps.ts';

@@ -10,7 +10,11 @@ const DELAY_MS = 15_000;
 async function running(racks: string, settings = {}, voters = [1, 2, 3]) {
   const cluster = new ServerCluster(1, voters);
   const boot = (id, rack = racks[id - 1]) =>
-    cluster.start(id, { 'cluster.repair.delay.ms': `${DELAY_MS}`, 'broker.rack': rack.trim(), ...settings });
+    cluster.start(id, {
+      'cluster.repair.delay.ms': `${DELAY_MS}`,
+      'broker.rack': rack.trim(),
+      ...settings,
+    });
   const start = (...ids) => cluster.run(Promise.all(ids.map((id) => boot(id))));
   const ids = [...racks].map((_, at) => at + 1);
   await start(...ids.slice(0, Math.max(3, voters.length)));
@@ -22,7 +26,9 @@ async function running(racks: string, settings = {}, voters = [1, 2, 3]) {
   await cluster.run(admin.createTopic({ name: 't', partitionCount: 6 }));
   const send = (value) =>
     cluster.run(
-      client.producer().sendBatch([0, 1, 2, 3, 4, 5].map((partition) => ({ topic: 't', partition, value }))),
+      client
+        .producer()
+        .sendBatch([0, 1, 2, 3, 4, 5].map((partition) => ({ topic: 't', partition, value }))),
     );
   await send('first');
   const world = {
@@ -33,13 +39,23 @@ async function running(racks: string, settings = {}, voters = [1, 2, 3]) {
     send,
     command: (line) => cluster.run(varve(line.split(' '), { env, connect })),
     partitions: async () => (await cluster.run(admin.describeTopic('t'))).partitions,
-    holders: async () => (await world.partitions()).flatMap(({ replicaIds }) => replicaIds).sort().join(''),
+    holders: async () =>
+      (await world.partitions())
+        .flatMap(({ replicaIds }) => replicaIds)
+        .sort()
+        .join(''),
     voters: async () =>
-      (await cluster.run(admin.describeQuorum())).members.flatMap(({ nodeId, role }) => (role === 'voter' ? nodeId : [])).sort(),
+      (await cluster.run(admin.describeQuorum())).members
+        .flatMap(({ nodeId, role }) => (role === 'voter' ? nodeId : []))
+        .sort(),
     problems: async () => (await cluster.run(admin.checkHealth())).problems,
     events: async () => (await cluster.run(admin.listClusterEvents())).map(({ kind }) => kind),
     count: async () =>
-      (await cluster.run(Array.fromAsync(client.consumer({ topics: ['t'], from: 'earliest', until: 'end' })))).length,
+      (
+        await cluster.run(
+          Array.fromAsync(client.consumer({ topics: ['t'], from: 'earliest', until: 'end' })),
+        )
+      ).length,
   };
   return world;
 }
@@ -55,7 +71,11 @@ test('all three disks are replaced in turn without a command, each within second
     await cluster.pass(2_000);
     await world.send(`after ${id}`);
   }
-  expect([await world.count(), await world.voters(), await world.problems()]).toEqual([24, [1, 2, 3], []]);
+  expect([await world.count(), await world.voters(), await world.problems()]).toEqual([
+    24,
+    [1, 2, 3],
+    [],
+  ]);
   expect(await world.events()).toContain('broker-replaced');
 });
 
@@ -117,7 +137,9 @@ test('a node that stays away is rebuilt, and its vote passes on, also if it was 
   const expected = [1, 2, 3].map((id) => (id === lost ? id + 3 : id)).sort();
   expect(await world.voters()).toEqual(expected);
   expect(await world.holders()).toBe(expected.map((id) => `${id}`.repeat(6)).join(''));
-  expect(await world.events()).toEqual(expect.arrayContaining(['vote-passing', 'vote-settled', 'replicas-moving']));
+  expect(await world.events()).toEqual(
+    expect.arrayContaining(['vote-passing', 'vote-settled', 'replicas-moving']),
+  );
   expect((await world.command(`quorum remove-voter ${lost}`)).code).toBe(0);
   await world.start(lost);
   await world.cluster.pass(DELAY_MS);
@@ -140,22 +162,31 @@ test('a rolling restart moves nothing, and neither does the absence of a zone', 
   for (const id of [3, 6]) world.cluster.crash(id, 'power');
   await world.cluster.pass(3 * DELAY_MS);
   expect([await placed(), await world.voters()]).toEqual([before, [1, 2, 3]]);
-  expect((await world.problems()).map(({ cause }) => cause)).toContainEqual(expect.stringContaining('same spread'));
+  expect((await world.problems()).map(({ cause }) => cause)).toContainEqual(
+    expect.stringContaining('same spread'),
+  );
 });
 
 test('five voters shrink to three by a drain and a remove', async () => {
   const world = await running('     ', {}, [1, 2, 3, 4, 5]);
-  expect((await world.command('broker drain 4 5')).stdout).toMatch(/broker 4, 5 holds no partition\n$/);
+  expect((await world.command('broker drain 4 5')).stdout).toMatch(
+    /broker 4, 5 holds no partition\n$/,
+  );
   for (const id of [4, 5]) await world.cluster.stop(id);
   expect((await world.command('broker remove 4 5')).code).toBe(0);
-  expect([await world.voters(), await world.problems(), await world.count()]).toEqual([[1, 2, 3], [], 6]);
+  expect([await world.voters(), await world.problems(), await world.count()]).toEqual([
+    [1, 2, 3],
+    [],
+    6,
+  ]);
 });
 
 test('automatic moves are throttled, a rebalance takes them over, and a cancel ends balancing', async () => {
   const world = await running('    ', { 'cluster.repair': 'balance' });
   for (let count = 0; count < 20; count++) await world.send(Buffer.alloc(900_000));
   await world.start(4);
-  const moving = async () => (await world.partitions()).filter((each) => each.isMovingAutomatically);
+  const moving = async () =>
+    (await world.partitions()).filter((each) => each.isMovingAutomatically);
   while ((await moving()).length === 0) await world.cluster.pass(100);
   // Some leader sends two partitions of 18 MB.
   await world.cluster.pass(1_000);
@@ -179,21 +210,33 @@ async function waitingForWitness(configs = {}, isOlder = false) {
   await world.start(1, 3);
   expect(await world.values()).toBeUndefined();
   const goOn = async () => {
-    const [{ error }] = await world.cluster.run(world.admin.electLeaders([PARTITION], { withoutWitness: true }));
+    const [{ error }] = await world.cluster.run(
+      world.admin.electLeaders([PARTITION], { withoutWitness: true }),
+    );
     await world.settle();
     return error?.code;
   };
-  const heldFor = () => [...world.cluster.node(4).server.image.topics.values()][0].marks?.get(0).heldFor;
+  const heldFor = () =>
+    [...world.cluster.node(4).server.image.topics.values()][0].marks?.get(0).heldFor;
   return { ...world, goOn, heldFor };
 }
 
 test('a leader goes on without its witness, loses nothing, and is held until the witness is back', async () => {
   const world = await waitingForWitness();
-  expect((await world.problems())[0].nextStep).toMatch(/t 0 --without-witness.*nothing is lost unless the disk of node 1/);
-  expect([await world.goOn(), await world.values(), world.heldFor()]).toEqual([undefined, ['first', 'second'], [2]]);
+  expect((await world.problems())[0].nextStep).toMatch(
+    /t 0 --without-witness.*nothing is lost unless the disk of node 1/,
+  );
+  expect([await world.goOn(), await world.values(), world.heldFor()]).toEqual([
+    undefined,
+    ['first', 'second'],
+    [2],
+  ]);
   expect(await world.goOn()).toBe('ELECTION_NOT_NEEDED');
   await world.start(2);
-  expect([world.heldFor(), await world.problems()]).toEqual([[], expect.not.arrayContaining([expect.objectContaining({ severity: 'error' })])]);
+  expect([world.heldFor(), await world.problems()]).toEqual([
+    [],
+    expect.not.arrayContaining([expect.objectContaining({ severity: 'error' })]),
+  ]);
 });
 
 test('witness.wait.ms ends the wait by itself', async () => {
@@ -212,8 +255,11 @@ test('if the disk of that leader was older, the witness keeps the record, and on
   await world.start(2);
   expect([world.replica(2).follower.conflict, world.heldFor()]).toEqual([{ from: 1, to: 2 }, [2]]);
   const { env } = world.cluster.clients;
-  const connect = () => openClient({ brokers: [`${hostOf(4)}:9095`] }, { env, transport: world.cluster.transport });
-  const { stdout } = await world.cluster.run(varve('partition refill --node 2'.split(' '), { env, connect }));
+  const connect = () =>
+    openClient({ brokers: [`${hostOf(4)}:9095`] }, { env, transport: world.cluster.transport });
+  const { stdout } = await world.cluster.run(
+    varve('partition refill --node 2'.split(' '), { env, connect }),
+  );
   expect(stdout).toContain('node 2 copies t-0 again');
   await world.settle();
   expect(world.heldFor()).toEqual([]);

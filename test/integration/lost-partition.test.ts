@@ -114,7 +114,8 @@ test('a partition whose only copy is damaged is seen to be offline, and can be r
   expect(preview.lostIds).toEqual([2]);
   await cluster.ask(1, 'partition', 'begin-anew', 't', `${partition}`, '--yes');
   await producer.send({ topic: 't', partition, value: 'b' });
-  expect(await cluster.ask(1, 'cluster', 'health')).toContain('in sync, with 1 warning');
+  // The single copies, and node 2, which has none now.
+  expect(await cluster.ask(1, 'cluster', 'health')).toContain('in sync, with 2 warnings');
   await producer.close();
   await client.close();
 });

@@ -284,10 +284,14 @@ test('whatever clients ask to change, the node goes on, and has the same after a
 });
 
 test('whichever settings of a topic cannot be read, its records stay, and it can be mended', async () => {
-  // Any text is a value of `copy.source`, `copy.source.end` and `copy.cutover`.
+  // Any text is a value of `copy.source`, `copy.source.end` and `copy.cutover`. The controller
+  // writes `compression.active` again with every change, which mends it.
   const keys = Object.values(topicLogSettings)
     .map(({ key }) => key)
-    .filter((key) => !key.startsWith('copy.source') && key !== 'copy.cutover');
+    .filter(
+      (key) =>
+        !key.startsWith('copy.source') && !['copy.cutover', 'compression.active'].includes(key),
+    );
   const broken = fc.shuffledSubarray(keys, { minLength: 1 });
   const check = fc.asyncProperty(broken, async (unreadable) => {
     const { key: retention } = topicLogDefaultSettings.retentionMs;

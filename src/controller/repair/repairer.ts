@@ -34,7 +34,7 @@ export interface RepairerDeps extends PeriodicTaskDeps {
   readonly observer: Observer;
   /** Rejects with `ApiError`. */
   report(nodeId: NodeId, position: number): Promise<ReportReplicasResponse>;
-  /** The data directory of the node at a peer address; undefined if none answers. */
+  /** The data directory of the node at a peer address; undefined unless an empty one answers. */
   directoryAt(address: string): Promise<string | undefined>;
 }
 

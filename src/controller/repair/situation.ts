@@ -62,7 +62,7 @@ export class Report {
 export interface Evidence {
   /** A broker that is missing here neither gives nor gets anything. */
   readonly reports: ReadonlyMap<NodeId, Report>;
-  /** The data directory that answers at the registered address of each applicant's id. */
+  /** The empty data directory that answers at the registered address of each applicant's id. */
   readonly directories: ReadonlyMap<NodeId, string>;
 }
 

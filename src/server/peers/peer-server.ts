@@ -328,9 +328,10 @@ export class PeerServer {
     });
   }
 
-  /** The data directory of the node at a peer address; undefined if none answers. */
+  /** The data directory of the node at a peer address; undefined unless an empty one answers. */
   async directoryAt(address: string): Promise<string | undefined> {
-    return (await this.#bootstrap.identify(address))?.self.directoryId;
+    const node = await this.#bootstrap.identify(address);
+    return node?.formed === undefined ? node?.self.directoryId : undefined;
   }
 
   /** Stops looking and waiting for a cluster. */

@@ -21,7 +21,7 @@ test('an older disk and a stale replica wait for the third, however long', async
   expect(await values()).toBeUndefined();
   expect((await problems()).find(({ kind }) => kind === 'partition-waiting')).toMatchObject({
     nodeIds: [2],
-    nextStep: expect.stringContaining('varve partition elect t 0 --unclean'),
+    nextStep: expect.stringContaining('varve partition elect t 0 --without-witness'),
   });
   await start(2);
   expect(await values()).toEqual(['first', 'second']);

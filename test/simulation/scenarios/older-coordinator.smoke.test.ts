@@ -26,9 +26,11 @@ async function setUp(level = 7) {
   await commit(producer, 'kept');
   const topic = '__transaction_state';
   const { partitions } = await cluster.run(admin.describeTopic(topic));
-  const moves = partitions.map(({ partition }) => ({ topic, partition, replicaIds: [1, 2] }));
+  const moves = partitions.map(({ partition }) => ({ topic, partition, replicaIds: [2, 1] }));
   await cluster.run(admin.reassignPartitions({ partitions: moves }));
   await world.move(3);
+  // A commit that first went to a node that has crashed would have an unknown outcome.
+  await cluster.run(admin.electLeaders([]));
   if (level < 7) await cluster.run(admin.upgradeCluster()).then(settle);
   return {
     ...world,

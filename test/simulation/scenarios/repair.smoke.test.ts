@@ -126,6 +126,37 @@ test('a volume that is mounted over a refilled disk is refused, and left as it i
   await world.start(3);
 });
 
+test("an observer's old disk does not take the place of its replacement", async () => {
+  const world = await running('    ');
+  const { cluster } = world;
+  await world.start(4);
+  await world.command('topic create wide --partitions 4 --replication-factor 4');
+  await cluster.stop(4);
+  const volume = cluster.node(4);
+  cluster.wipe(4);
+  await world.start(4);
+  const member = async () =>
+    (await cluster.run(world.admin.describeQuorum())).members.find(({ nodeId }) => nodeId === 4);
+  const { directoryId } = await member();
+  await cluster.stop(4);
+  cluster.nodes.set(4, volume);
+  world.boot(4).catch(() => {});
+  await cluster.pass(5_000);
+  expect(directoryId).toBeTruthy();
+  expect(await member()).toMatchObject({ directoryId });
+});
+
+test('remove-voter withdraws the vote that a replacement was to get', async () => {
+  const world = await running('    ', { 'cluster.repair': 'off' });
+  await world.start(4);
+  world.cluster.wipe(3);
+  await world.cluster.pass(6_000);
+  for (const line of ['broker replace 3', 'quorum remove-voter 3', 'quorum add-voter 4'])
+    expect(await world.command(line)).toMatchObject({ code: 0 });
+  await world.start(3);
+  expect(await world.voters()).toEqual([1, 2, 4]);
+});
+
 test('a node that stays away is rebuilt, and its vote passes on, also if it was the controller', async () => {
   const world = await running('abcabc');
   const lost = await world.cluster.controller(1);

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 
 const main = new URL('../../../src/client/main.ts', import.meta.url).href;
 const transport = new URL('../../../src/rpc/grpc/grpc-transport.ts', import.meta.url).href;
-const modules = ['client', 'codec', 'env', 'model', 'records', 'rpc', 'telemetry'];
+const modules = ['client', 'codec', 'env', 'model', 'placement', 'records', 'rpc', 'telemetry'];
 
 /**
  * The URLs of all modules that a program loads which imports `urls`, and makes the transport if one

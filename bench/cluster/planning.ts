@@ -16,7 +16,7 @@ export async function runPlanning(): Promise<number> {
     const model = RepairModel.of('abc'.repeat(BROKERS).slice(0, BROKERS - 1));
     model.createMany(PARTITIONS / perTopic, perTopic);
     await measure('a look at a balanced cluster', needsOf(model.situation()));
-    await measure('the weaknesses for health', weaknessesOf(model.situation()));
+    await measure('the weaknesses for health', weaknessesOf(model.situation(), []));
     model.join('a');
     model.nowMs += GONE_MS;
     await measure('a batch for a new broker', needsOf(model.situation()));

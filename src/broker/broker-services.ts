@@ -4,7 +4,7 @@ import type { ControllerApi } from '../controller/api/controller-api.ts';
 import type { QuorumApi } from '../controller/api/quorum-api.ts';
 import type { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
-import type { Finding } from '../controller/repair/weaknesses.ts';
+import type { Finding } from '../controller/repair/situation.ts';
 import type { PauseStats } from '../env/pause-watch.ts';
 import type {
   Clock,

@@ -30,6 +30,8 @@ export const problemKinds = {
   'replicas-together': 'warning',
   'voters-together': 'warning',
   'voter-missing': 'warning',
+  'voters-too-few': 'warning',
+  'voter-list-outdated': 'warning',
   'broker-empty': 'warning',
   'restore-unfinished': 'warning',
   'standby-behind': 'warning',

@@ -7,7 +7,7 @@ import { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import { QuorumAdmin, successors } from '../controller/quorum-admin.ts';
 import { Repairer } from '../controller/repair/repairer.ts';
-import type { Finding } from '../controller/repair/weaknesses.ts';
+import type { Finding } from '../controller/repair/situation.ts';
 import { withTimeout } from '../env/abortable.ts';
 import type { PauseStats } from '../env/pause-watch.ts';
 import type { Env } from '../env/ports.ts';
@@ -133,6 +133,7 @@ export class MetadataNode {
       background,
       logger: this.#logger,
       observer,
+      listedIds: peers.listedIds,
       directoryAt: (address) => peers.directoryAt(address),
       report: async (nodeId, position) => {
         const reports = broker()?.services.reports;

@@ -212,7 +212,7 @@ export class RepairModel extends ClusterMetadata {
   }
 
   weaknesses() {
-    return finish(weaknessesOf(this.situation()));
+    return finish(weaknessesOf(this.situation(), [1, 2, 3]));
   }
 
   /** Takes the next step, and returns its kind. `meanwhile` runs between the decision and the write. */

@@ -1,5 +1,5 @@
 import { isCordoned } from '../../controller/brokers/cordon.ts';
-import type { Finding } from '../../controller/repair/weaknesses.ts';
+import type { Finding } from '../../controller/repair/situation.ts';
 import { withTimeout } from '../../env/abortable.ts';
 import { usersFirst } from '../../metadata/image.ts';
 import { ApiError } from '../../model/errors.ts';

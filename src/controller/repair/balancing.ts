@@ -16,8 +16,10 @@ export function* balancingNeeds(situation: Situation): Planning<Need[]> {
   if ([...situation.standings.values()].includes('unsettled')) return [];
   const workspace = yield* workspaceOf(situation);
   const { layout, entries } = workspace;
+  const isStalled = ({ state, marks }: Entry): boolean =>
+    marks.heldFor.length > 0 || state.adding.some((id) => situation.standings.get(id) === 'gone');
   for (const entry of entries) {
-    if (isMoving(entry.state)) return [];
+    if (isMoving(entry.state) && !isStalled(entry)) return [];
     entry.placed.isFixed = !isBalanced(entry) || !isInSync(entry);
     yield;
   }
@@ -44,7 +46,10 @@ export function* balancingNeeds(situation: Situation): Planning<Need[]> {
 }
 
 const isBalanced = (entry: Entry): boolean =>
-  mayMove(entry) && !entry.marks.isPinned && topicState(entry.topic) === 'live';
+  mayMove(entry) &&
+  !isMoving(entry.state) &&
+  !entry.marks.isPinned &&
+  topicState(entry.topic) === 'live';
 
 const isInSync = ({ state }: Entry, except?: number): boolean =>
   state.replicas.every((node) => node === except || state.isr.includes(node));

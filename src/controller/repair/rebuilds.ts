@@ -61,11 +61,15 @@ export function* rebuildNeeds(situation: Situation): Planning<Need[]> {
 /** Changes the partition in the layout, or says why it cannot. */
 function rebuild(
   entry: Entry,
-  gone: readonly Broker[],
+  allGone: readonly Broker[],
   balancer: Balancer,
   layout: Layout,
 ): Obstacle | undefined {
   const { placed, state, marks } = entry;
+  // A new replica that is eligible cannot be dropped before others have caught up.
+  const isKept = (id: NodeId): boolean => state.adding.includes(id) && state.eligible.includes(id);
+  const free = allGone.filter(({ nodeId }) => !isKept(nodeId as NodeId));
+  const gone = free.length > 0 ? free : allGone;
   const target = gone.find(({ nodeId }) => state.adding.includes(nodeId as NodeId));
   if (marks.heldFor.length > 0) return 'held';
   if (target && marks.isPinned && !marks.isAutomatic) return 'pinned';
@@ -74,7 +78,9 @@ function rebuild(
   // Only this replica is taken back. The other new ones may be in sync by now.
   const leaving = state.removing.map((id) => layout.broker(id));
   const running = leaving.filter(({ isRunning }) => isRunning);
-  const back = target && bestPlace(placed, running.length > 0 ? running : leaving, target);
+  // A drain waits instead, as nothing would begin it again.
+  const ways = running.length > 0 ? running.filter(({ gives }) => gives) : leaving;
+  const back = target && bestPlace(placed, ways, target);
   if (back) return void placed.assign(placed.replicas.map((b) => (b === target ? back : b)));
   const fits = (to: Broker): boolean =>
     to.takes && !placed.replicas.includes(to) && spreadGain(placed, gone[0]!, to) >= 0;
@@ -109,7 +115,7 @@ function adviceOf(nodeIds: readonly NodeId[], obstacle: Obstacle | undefined): N
     case 'no broker':
       return {
         cause: `${gone}, and no broker can take another replica with the same spread over racks and machines`,
-        nextStep: `start ${nodes}, or a new node in the same rack; if the rack is lost for good, run ${drain}`,
+        nextStep: `start ${nodes}, or a new node in the same rack (a drained one gets nothing); if the rack is lost for good and another broker is free, run ${drain}`,
       };
     default:
       return {

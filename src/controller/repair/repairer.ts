@@ -12,9 +12,9 @@ import type { QuorumAdmin } from '../quorum-admin.ts';
 import { needsOf } from './needs.ts';
 import type { Observer } from './observer.ts';
 import type { RepairConfig } from './repair-config.ts';
-import { type Evidence, type Need, Report, type Situation } from './situation.ts';
+import { type Evidence, type Finding, type Need, Report, type Situation } from './situation.ts';
 import { takeStep } from './take-step.ts';
-import { type Finding, weaknessesOf } from './weaknesses.ts';
+import { weaknessesOf } from './weaknesses.ts';
 
 const MAX_TICK_MS = 1_000;
 /** A step that the evidence or the controller has refused is tried again after so many ticks. */
@@ -32,6 +32,8 @@ export interface RepairerDeps extends PeriodicTaskDeps {
   readonly controller: Controller;
   readonly quorum: QuorumAdmin;
   readonly observer: Observer;
+  /** The nodes in `controller.quorum.voters`. */
+  readonly listedIds: readonly NodeId[];
   /** Rejects with `ApiError`. */
   report(nodeId: NodeId, position: number): Promise<ReportReplicasResponse>;
   /** The data directory of the node at a peer address; undefined unless an empty one answers. */
@@ -42,7 +44,9 @@ export interface RepairerDeps extends PeriodicTaskDeps {
 export class Repairer {
   readonly #deps: RepairerDeps;
   readonly #needs = new Latest((situation) => inSlices(needsOf(situation), this.#deps));
-  readonly #weaknesses = new Latest((situation) => inSlices(weaknessesOf(situation), this.#deps));
+  readonly #weaknesses = new Latest((situation) =>
+    inSlices(weaknessesOf(situation, this.#deps.listedIds), this.#deps),
+  );
   readonly #tickMs: number;
   #task: PeriodicTask | undefined;
   #restUntilMs = Number.NEGATIVE_INFINITY;

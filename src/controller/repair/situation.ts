@@ -7,7 +7,7 @@ import {
 } from '../../metadata/image.ts';
 import type { DiskSize } from '../../model/disk-report.ts';
 import type { NodeId, TopicId, TopicPartition } from '../../model/ids.ts';
-import type { Advice } from '../../model/problems.ts';
+import type { Advice, ProblemKind } from '../../model/problems.ts';
 import { Layout } from '../../placement/layout.ts';
 import type {
   ReportedReplica,
@@ -106,6 +106,13 @@ export interface Need extends Advice {
   readonly step?: Step;
   /** The controller is at work on it already. */
   readonly isUnderWay?: boolean;
+}
+
+/** A problem whose partitions are named only to those who may see them. */
+export interface Finding extends Advice {
+  readonly kind: ProblemKind;
+  readonly nodeIds?: readonly number[] | undefined;
+  readonly partitions?: readonly TopicPartition[] | undefined;
 }
 
 /** The size of a partition whose leader serves it; undefined if there is no such leader. */

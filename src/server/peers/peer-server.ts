@@ -328,6 +328,10 @@ export class PeerServer {
     });
   }
 
+  get listedIds(): NodeId[] {
+    return [...this.#options.voters.keys()];
+  }
+
   /** The data directory of the node at a peer address; undefined unless an empty one answers. */
   async directoryAt(address: string): Promise<string | undefined> {
     const node = await this.#bootstrap.identify(address);

@@ -172,10 +172,38 @@ describe('a node that stays away', () => {
     model.topic('u', [1, 2, 3]);
     assign(model, 't', [1, 2, 4]);
     assign(model, 'u', [1, 2, 4], true);
-    model.write([{ type: 'broker-config', nodeId: 3, key: 'cordoned.log.dirs', value: '*' }]);
+    model.silent.add(3);
+    model.config.repairMode = 'restore';
     await goneAfterDelay(model, 4).settle();
     expect([model.targets('t'), model.targets('u')]).toEqual(['124', '123']);
     expect(model.needs()).toMatchObject([{ nextStep: expect.stringContaining('--cancel') }]);
+  });
+
+  test('lets a drain wait for it if no other broker fits', async () => {
+    const model = withTopic('abcc', [1, 2, 3]);
+    model.plan((plan) => reassignPartitions(plan, { partitions: [], topics: [], drained: [3] }));
+    await goneAfterDelay(model, 4).settle();
+    expect(causes(model)).toEqual([expect.stringContaining('no broker can take')]);
+    model.start(4);
+    model.sync();
+    expect(model.partitions[0].replicas).toEqual([1, 2, 4]);
+  });
+
+  test('is rebuilt although it had become eligible as the target of a move', async () => {
+    const model = withTopic('abcab', [3, 1, 2]);
+    model.config.repairMode = 'restore';
+    const { topicId } = topicByName(model.image, 't');
+    model.write([{ type: 'topic-config', topicId, key: 'min.insync.replicas', value: '2' }]);
+    model.crash(1);
+    goneAfterDelay(model, 2);
+    while (await model.step());
+    model.crash(5);
+    model.sync();
+    model.crash(4);
+    expect(model.partitions[0]).toMatchObject({ isr: [3], eligible: [4], adding: [4, 5] });
+    for (const rack of 'ab') model.join(rack);
+    await model.settle();
+    expect(model.partitions[0].isr.toSorted()).toEqual([3, 6, 7]);
   });
 
   test('waits twice as long for new replicas after each relapse', () => {
@@ -411,6 +439,16 @@ describe('balancing', () => {
     ]);
   });
 
+  test('relieves a disk although a move waits for a node that is gone', async () => {
+    const model = withTopic('aaaaa', [1, 2, 3], [1, 2, 3]);
+    model.nodes.get(1).totalBytes = 1_000;
+    model.sizes.set('t', 480);
+    model.topic('x', [2, 3]);
+    assign(model, 'x', [2, 5]);
+    await goneAfterDelay(model, 5).settle();
+    expect([model.usedBytes().get(1), model.targets('x')]).toEqual([480, '25']);
+  });
+
   test('is taken over by an operator, whose move is not automatic', async () => {
     const model = withTopic('aabc', [1, 2, 3]);
     await model.step();
@@ -436,6 +474,26 @@ describe('health', () => {
     expect(found(model)).toEqual(['voters-together', 'broker-empty', 'replicas-together']);
     expect(model.weaknesses()[0].nextStep).toMatch(/add-voter 4.*remove-voter 2/);
     expect(found(withTopic('aab', [1, 2, 3]))).toEqual([]);
+  });
+
+  test('names two voters, and the observer that spreads them best', () => {
+    const model = RepairModel.of('abac', 2);
+    expect(model.weaknesses()).toMatchObject([
+      { kind: 'voters-too-few', nextStep: 'run "varve quorum add-voter 4"' },
+    ]);
+    expect(found(RepairModel.of('ab', 2))).toEqual([]);
+  });
+
+  test('names a list of voters most of which have left', () => {
+    const model = RepairModel.of('abcabc', 6);
+    const leave = (nodeId) => {
+      model.crash(nodeId);
+      model.members.delete(nodeId);
+      const { brokerEpoch } = model.image.brokers.get(nodeId);
+      model.write([{ type: 'unregister-broker', nodeId, brokerEpoch }]);
+      return found(model).includes('voter-list-outdated');
+    };
+    expect([1, 2].map(leave)).toEqual([false, true]);
   });
 
   test('names a voter that is no broker any more', () => {

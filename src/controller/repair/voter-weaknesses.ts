@@ -1,0 +1,108 @@
+import type { NodeId } from '../../model/ids.ts';
+import { nodesText } from '../../model/problems.ts';
+import type { Broker, Layout } from '../../placement/layout.ts';
+import { overlap } from '../../placement/rule.ts';
+import { majorityOf } from '../../raft/majority.ts';
+import type { Finding, Situation } from './situation.ts';
+
+/** What would make the next fault worse for the metadata quorum. */
+export const voterWeaknesses = (
+  situation: Situation,
+  layout: Layout,
+  listedIds: readonly NodeId[],
+): Finding[] => [
+  ...missingVoters(situation),
+  ...twoVoters(situation, layout),
+  ...outdatedList(situation, listedIds),
+  ...crowdedVoters(situation, layout),
+];
+
+/** As after a dead voter was removed by hand. */
+function twoVoters({ members, image }: Situation, layout: Layout): Finding[] {
+  const { voter: voters = [], ...others } = Object.groupBy(members, ({ role }) => role);
+  const isVoteOnItsWay =
+    image.repair?.owedVote !== undefined ||
+    [...image.brokers.values()].some(({ lostAs }) => lostAs === 'voter');
+  if (voters.length !== 2 || isVoteOnItsWay) return [];
+  const places = voters.map(({ nodeId }) => layout.broker(nodeId));
+  const [heir] = Object.values(others)
+    .flat()
+    .map(({ nodeId }) => layout.broker(nodeId))
+    .filter(({ takes }) => takes)
+    .sort((a, b) => overlap(places, a) - overlap(places, b));
+  if (heir === undefined) return [];
+  return [
+    {
+      kind: 'voters-too-few',
+      cause: 'there are two voters, so the loss of either would stop all changes of the metadata',
+      nextStep: `run "varve quorum add-voter ${heir.nodeId}"`,
+      nodeIds: voters.map(({ nodeId }) => nodeId),
+    },
+  ];
+}
+
+/** Listed nodes that all start empty form a cluster, unless one that they ask has one. */
+function outdatedList({ members, image }: Situation, listedIds: readonly NodeId[]): Finding[] {
+  const leftIds = listedIds.filter(
+    (id) => !image.brokers.has(id) && !members.some(({ nodeId }) => nodeId === id),
+  );
+  if (leftIds.length < majorityOf(listedIds.length)) return [];
+  const voterIds = members.flatMap(({ nodeId, role }) => (role === 'voter' ? nodeId : []));
+  return [
+    {
+      kind: 'voter-list-outdated',
+      cause: `controller.quorum.voters lists ${nodesText(leftIds)}, which have left; if all listed nodes start empty, they form a second cluster`,
+      nextStep: `list ${nodesText(voterIds)} instead, on all nodes, and restart them in turn`,
+      nodeIds: leftIds,
+    },
+  ];
+}
+
+/** A voter that is a broker shows as one that is down. */
+const missingVoters = ({ members, image }: Situation): Finding[] =>
+  members
+    .filter(
+      ({ nodeId, role, isHeardOf }) => role === 'voter' && !isHeardOf && !image.brokers.has(nodeId),
+    )
+    .map(({ nodeId }) => ({
+      kind: 'voter-missing',
+      cause: `node ${nodeId} is no broker and does not answer, but counts as a voter, so fewer other voters may fail`,
+      nextStep: `start it, or run "varve quorum remove-voter ${nodeId}"`,
+      nodeIds: [nodeId],
+    }));
+
+/** The first rack or machine whose loss would stop the quorum, if other voters would avoid that. */
+function crowdedVoters({ members, image }: Situation, layout: Layout): Finding[] {
+  const voters = members.flatMap(({ nodeId, role }) =>
+    role === 'voter' ? layout.broker(nodeId) : [],
+  );
+  const tolerated = voters.length - majorityOf(voters.length);
+  const candidates = layout.brokers.filter((each) => each.takes || voters.includes(each));
+  for (const level of ['rack', 'machine'] as const) {
+    const placeOf = (broker: Broker): object => broker[level];
+    const byPlace = Map.groupBy(voters, placeOf);
+    const crowded = [...byPlace.values()].find(({ length }) => length > tolerated);
+    const spreadCount = Map.groupBy(candidates, placeOf)
+      .values()
+      .reduce((sum, { length }) => sum + Math.min(length, tolerated), 0);
+    if (crowded === undefined || spreadCount < voters.length) continue;
+    const inRack = ({ rack }: Broker): number => voters.filter((each) => each.rack === rack).length;
+    const [heir] = candidates
+      .filter(
+        (each) => !voters.includes(each) && (byPlace.get(placeOf(each))?.length ?? 0) < tolerated,
+      )
+      .sort((a, b) => inRack(a) - inRack(b));
+    const nodeIds = crowded.map(({ nodeId }) => nodeId as NodeId);
+    const { rack, machine } = image.brokers.get(nodeIds[0]!) ?? {};
+    const place = level === 'rack' && rack ? `rack ${rack}` : `machine ${machine}`;
+    return [
+      {
+        kind: 'voters-together',
+        cause: `the voters ${nodeIds.join(', ')} share ${place}, whose loss would stop all changes of the metadata`,
+        nextStep: `run "varve quorum add-voter ${heir!.nodeId}" and "varve quorum remove-voter ${nodeIds.at(-1)}"`,
+        nodeIds,
+      },
+    ];
+  }
+  return [];
+}

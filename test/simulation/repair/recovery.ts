@@ -17,6 +17,8 @@ const MAX_ACTIONS = 25;
 /** An old disk that may be taken or refused has had its chance by then. */
 const UNCOVER_MS = 8_000;
 const RESTING_DELAYS = 3;
+/** The operator of this suite runs commands, and edits no node's settings. */
+const IGNORED = [...OF_USERS, 'voter-list-outdated'];
 
 /** The property of this suite, for the time after the storm. */
 export class Recovery {
@@ -93,9 +95,7 @@ export class Recovery {
       nextStep: '',
       nodeIds: [...lost, ...this.#stage.world.ids],
     };
-    return (
-      found?.filter(({ kind }) => !OF_USERS.includes(kind)) ?? [problem('no-controller', dark)]
-    );
+    return found?.filter(({ kind }) => !IGNORED.includes(kind)) ?? [problem('no-controller', dark)];
   }
 }
 

@@ -57,7 +57,9 @@ export class HealthChecks {
   /** Once all has healed and damping has ended, health names no fault. */
   async expectNoProblem(): Promise<void> {
     const endMs = this.#world.nowMs + DAMPING_MS;
-    const expected = hasTinyBudget(this.#world) ? [...OF_USERS, 'memory-low'] : OF_USERS;
+    // Balancing is off here, so a node that has joined late, or that moves have left, stays empty.
+    const expected = [...OF_USERS, 'broker-empty'];
+    if (hasTinyBudget(this.#world)) expected.push('memory-low');
     for (;;) {
       const left = (await this.check())?.filter(({ kind }) => !expected.includes(kind));
       if (left?.length === 0) return;

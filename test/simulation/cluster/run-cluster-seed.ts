@@ -262,11 +262,11 @@ function rottedAlone({ shape }: ClusterPlan, { cluster, ids }: ClusterWorld): Se
   return new Set(names);
 }
 
-/** A replaced voter has its vote back. */
+/** No vote is lost. That of a node which was away while days passed may have gone to another. */
 async function checkVoters({ cluster }: ClusterWorld): Promise<void> {
   const { members } = await cluster.call(1, adminMethods.describeQuorum, {});
   const voters = members.filter(({ voter }) => voter).map(({ nodeId }) => nodeId);
-  if (`${voters.toSorted()}` !== `${VOTERS}`) throw new Error(`the voters are ${voters}`);
+  if (voters.length !== VOTERS.length) throw new Error(`the voters are ${voters}`);
 }
 
 const isServing = ({ cluster, ids }: ClusterWorld): boolean =>

@@ -31,7 +31,8 @@ function payOff(situation: Situation, fromId: NodeId, heirId: NodeId): Need {
   const from = voterOf(fromId);
   if (from ? from.isHeardOf : voterOf(heirId))
     return passing(fromId, heirId, { kind: 'settle-vote' });
-  const heirs = heirsOf(situation, fromId);
+  // Once the voter is removed, any heir is better than none, so it need not prove itself again.
+  const heirs = heirsOf(situation, fromId, from === undefined ? heirId : undefined);
   const heir = heirs.find(({ nodeId }) => nodeId === heirId);
   if (heir === undefined) return withHeir(situation, fromId, heirs);
   const step: Step = from
@@ -62,8 +63,12 @@ const passing = (fromId: NodeId, heirId: NodeId, step: Step): Need => ({
   step,
 });
 
-/** The observers that keep the spread of the voters, the best first. */
-function heirsOf(situation: Situation, fromId: NodeId): QuorumMember[] {
+/**
+ * The observers that keep the spread of the voters, the best first.
+ *
+ * @param chosenId one that only has to answer
+ */
+function heirsOf(situation: Situation, fromId: NodeId, chosenId?: NodeId): QuorumMember[] {
   const { members, image } = situation;
   const layout = brokersOf(situation);
   const others = members
@@ -72,7 +77,10 @@ function heirsOf(situation: Situation, fromId: NodeId): QuorumMember[] {
   const shared = (nodeId: NodeId): number => overlap(others, layout.broker(nodeId));
   const canInherit = ({ nodeId, role, directoryId, isHeardOf }: QuorumMember): boolean => {
     const broker = image.brokers.get(nodeId);
-    const isThere = isHeardOf && broker?.directoryId === directoryId && isFit(situation, broker);
+    const isThere =
+      isHeardOf &&
+      broker?.directoryId === directoryId &&
+      (nodeId === chosenId || isFit(situation, broker));
     return role !== 'voter' && isThere && shared(nodeId) <= shared(fromId);
   };
   return members

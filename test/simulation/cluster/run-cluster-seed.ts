@@ -196,6 +196,10 @@ async function recover(
   await untilInSync(world);
   // Such a command would take the node that is cut off for the stopped one that it names.
   await within(world, HEALING_MS, 'a disk is being replaced', () => faults.replacing === 0);
+  // While a vote passes on, the quorum cannot spare a node.
+  await within(world, HEALING_MS, 'a vote is owed', () =>
+    world.ids.every((id) => world.cluster.node(id).server?.image.repair?.owedVote === undefined),
+  );
   const alone = await isolateOne(plan, world);
   // That node still takes its replicas for in sync.
   await untilInSync(world, alone === 1 ? 2 : 1);

@@ -283,6 +283,13 @@ describe('a node that stays away', () => {
     expect(causes(model)).toEqual([expect.stringContaining('do not answer the controller')]);
   });
 
+  test('has its heir promoted at once by a new controller', async () => {
+    const model = goneAfterDelay(withTopic('abcd', [1, 2]), 3);
+    expect([await model.step(), await model.step()]).toEqual(['owe-vote', 'remove-voter']);
+    model.elect();
+    expect(await model.step()).toBe('promote');
+  });
+
   test('keeps its vote if the heir fails before it is removed', async () => {
     const model = goneAfterDelay(withTopic('abcd', [1, 2]), 3);
     await model.step();

@@ -71,7 +71,8 @@ describe('what waits to be sent', () => {
     await once(proxy, 'listening');
     const listener = { address: `127.0.0.1:${proxy.address().port}` };
     send(await openStream({ ...world, listener }), 13, MIB);
-    await until(() => world.listener.connectionCount === 0);
+    // Not `until`: a slower limit would close the connection in the end, too.
+    await expect.poll(() => world.listener.connectionCount, { timeout: 4_000 }).toBe(0);
   });
 
   test('ends the call of the oldest message when all of it is too much, however little that is', async () => {

@@ -77,7 +77,7 @@ test('grown buffers give way, beginning with the connection that has been idle l
     [0, 80],
   ]) {
     clients[at].resume().write(Buffer.alloc(100_000));
-    await until('it has grown', () => grownKib() === grown);
+    await expect.poll(grownKib, { timeout: 4_000 }).toBe(grown);
   }
   clients[2].resume().write(Buffer.alloc(100_000));
   await until('one is closed', () => clients.some(({ closed }) => closed));

@@ -231,7 +231,7 @@ function takeBack(plan: ChangePlan, topic: TopicImage, index: number): Refusal |
 }
 
 /** The replicas before an unfinished move. */
-export const originalOf = ({ replicas, adding }: PartitionImage): NodeId[] =>
+const originalOf = ({ replicas, adding }: PartitionImage): NodeId[] =>
   replicas.filter((node) => !adding.includes(node));
 
 /** Begins a move in place of any unfinished one. */

@@ -81,7 +81,7 @@ function rebuild(
   // A drain waits instead, as nothing would begin it again.
   const ways = running.length > 0 ? running.filter(({ gives }) => gives) : leaving;
   const back = target && bestPlace(placed, ways, target);
-  if (back) return void placed.assign(placed.replicas.map((b) => (b === target ? back : b)));
+  if (back) return void placed.move(target, back);
   const fits = (to: Broker): boolean =>
     to.takes && !placed.replicas.includes(to) && spreadGain(placed, gone[0]!, to) >= 0;
   return layout.brokers.some(fits) ? 'no room' : 'no broker';

@@ -128,6 +128,9 @@ export function servedBytes(
   return replica?.servedEpoch === leaderEpoch ? replica.bytes : undefined;
 }
 
+export const voterIdsOf = ({ members }: Situation): NodeId[] =>
+  members.flatMap(({ nodeId, role }) => (role === 'voter' ? nodeId : []));
+
 /** Whether a broker may get replicas or a vote automatically. */
 export const isFit = ({ image, standings }: Situation, { nodeId }: BrokerImage): boolean =>
   standings.get(nodeId) === 'trusted' &&

@@ -3,7 +3,7 @@ import { nodesText } from '../../model/problems.ts';
 import type { Broker, Layout } from '../../placement/layout.ts';
 import { overlap } from '../../placement/rule.ts';
 import { majorityOf } from '../../raft/majority.ts';
-import type { Finding, Situation } from './situation.ts';
+import { type Finding, type Situation, voterIdsOf } from './situation.ts';
 
 /** What would make the next fault worse for the metadata quorum. */
 export const voterWeaknesses = (
@@ -18,15 +18,16 @@ export const voterWeaknesses = (
 ];
 
 /** As after a dead voter was removed by hand. */
-function twoVoters({ members, image }: Situation, layout: Layout): Finding[] {
-  const { voter: voters = [], ...others } = Object.groupBy(members, ({ role }) => role);
+function twoVoters(situation: Situation, layout: Layout): Finding[] {
+  const { members, image } = situation;
+  const voterIds = voterIdsOf(situation);
   const isVoteOnItsWay =
     image.repair?.owedVote !== undefined ||
     [...image.brokers.values()].some(({ lostAs }) => lostAs === 'voter');
-  if (voters.length !== 2 || isVoteOnItsWay) return [];
-  const places = voters.map(({ nodeId }) => layout.broker(nodeId));
-  const [heir] = Object.values(others)
-    .flat()
+  if (voterIds.length !== 2 || isVoteOnItsWay) return [];
+  const places = voterIds.map((id) => layout.broker(id));
+  const [heir] = members
+    .filter(({ role }) => role !== 'voter')
     .map(({ nodeId }) => layout.broker(nodeId))
     .filter(({ takes }) => takes)
     .sort((a, b) => overlap(places, a) - overlap(places, b));
@@ -36,23 +37,23 @@ function twoVoters({ members, image }: Situation, layout: Layout): Finding[] {
       kind: 'voters-too-few',
       cause: 'there are two voters, so the loss of either would stop all changes of the metadata',
       nextStep: `run "varve quorum add-voter ${heir.nodeId}"`,
-      nodeIds: voters.map(({ nodeId }) => nodeId),
+      nodeIds: voterIds,
     },
   ];
 }
 
 /** Listed nodes that all start empty form a cluster, unless one that they ask has one. */
-function outdatedList({ members, image }: Situation, listedIds: readonly NodeId[]): Finding[] {
+function outdatedList(situation: Situation, listedIds: readonly NodeId[]): Finding[] {
+  const { members, image } = situation;
   const leftIds = listedIds.filter(
     (id) => !image.brokers.has(id) && !members.some(({ nodeId }) => nodeId === id),
   );
   if (leftIds.length < majorityOf(listedIds.length)) return [];
-  const voterIds = members.flatMap(({ nodeId, role }) => (role === 'voter' ? nodeId : []));
   return [
     {
       kind: 'voter-list-outdated',
       cause: `controller.quorum.voters lists ${nodesText(leftIds)}, which have left; if all listed nodes start empty, they form a second cluster`,
-      nextStep: `list ${nodesText(voterIds)} instead, on all nodes, and restart them in turn`,
+      nextStep: `list ${nodesText(voterIdsOf(situation))} instead, on all nodes, and restart them in turn`,
       nodeIds: leftIds,
     },
   ];
@@ -72,10 +73,8 @@ const missingVoters = ({ members, image }: Situation): Finding[] =>
     }));
 
 /** The first rack or machine whose loss would stop the quorum, if other voters would avoid that. */
-function crowdedVoters({ members, image }: Situation, layout: Layout): Finding[] {
-  const voters = members.flatMap(({ nodeId, role }) =>
-    role === 'voter' ? layout.broker(nodeId) : [],
-  );
+function crowdedVoters(situation: Situation, layout: Layout): Finding[] {
+  const voters = voterIdsOf(situation).map((id) => layout.broker(id));
   const tolerated = voters.length - majorityOf(voters.length);
   const candidates = layout.brokers.filter((each) => each.takes || voters.includes(each));
   for (const level of ['rack', 'machine'] as const) {
@@ -93,7 +92,7 @@ function crowdedVoters({ members, image }: Situation, layout: Layout): Finding[]
       )
       .sort((a, b) => inRack(a) - inRack(b));
     const nodeIds = crowded.map(({ nodeId }) => nodeId as NodeId);
-    const { rack, machine } = image.brokers.get(nodeIds[0]!) ?? {};
+    const { rack, machine } = situation.image.brokers.get(nodeIds[0]!) ?? {};
     const place = level === 'rack' && rack ? `rack ${rack}` : `machine ${machine}`;
     return [
       {

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../model/ids.ts';
 import { overlap } from '../../placement/rule.ts';
 import type { QuorumMember } from '../api/quorum-api.ts';
-import { brokersOf, isFit, type Need, type Situation, type Step } from './situation.ts';
+import { brokersOf, isFit, type Need, type Situation, type Step, voterIdsOf } from './situation.ts';
 
 /**
  * Passes the vote of a node that is gone to an observer. The debt is recorded first, so that a new
@@ -12,7 +12,7 @@ export function voteNeeds(situation: Situation): Need[] {
   const { image, members, standings } = situation;
   const owed = image.repair?.owedVote;
   if (owed !== undefined) return [payOff(situation, owed.fromId, owed.heirId)];
-  const voterIds = members.flatMap(({ nodeId, role }) => (role === 'voter' ? nodeId : []));
+  const voterIds = voterIdsOf(situation);
   // The vote of a data directory that was given up waits for its replacement, which may never come.
   // If the number of voters is odd again, an operator has passed it on.
   const hasVote = (id: NodeId): boolean =>
@@ -71,9 +71,9 @@ const passing = (fromId: NodeId, heirId: NodeId, step: Step): Need => ({
 function heirsOf(situation: Situation, fromId: NodeId, chosenId?: NodeId): QuorumMember[] {
   const { members, image } = situation;
   const layout = brokersOf(situation);
-  const others = members
-    .filter(({ nodeId, role }) => role === 'voter' && nodeId !== fromId)
-    .map(({ nodeId }) => layout.broker(nodeId));
+  const others = voterIdsOf(situation)
+    .filter((id) => id !== fromId)
+    .map((id) => layout.broker(id));
   const shared = (nodeId: NodeId): number => overlap(others, layout.broker(nodeId));
   const canInherit = ({ nodeId, role, directoryId, isHeardOf }: QuorumMember): boolean => {
     const broker = image.brokers.get(nodeId);

@@ -1,7 +1,7 @@
 import type { MetadataImage } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import { EPOCH_GAP, PRODUCER_ID_GAP } from '../metadata/recovery-gaps.ts';
-import { cancelOwedVote, canRepair } from '../metadata/repair.ts';
+import { cancelOwedVotes, canRepair } from '../metadata/repair.ts';
 import { leaderEpoch, type NodeId, producerId } from '../model/ids.ts';
 import { fenceBrokers } from './brokers/fence-brokers.ts';
 import { ChangePlan } from './change-plan.ts';
@@ -30,7 +30,7 @@ export function recoverImage(
   if (canRepair(image))
     plan.addWithoutLimit([
       { type: 'broker-config', nodeId: null, key: repairSettings.repairMode.key, value: 'off' },
-      ...cancelOwedVote(image),
+      ...cancelOwedVotes(image),
     ]);
   return plan.image;
 }

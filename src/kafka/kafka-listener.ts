@@ -59,8 +59,8 @@ export class KafkaListener {
     let open = serve;
     if (tls !== undefined) {
       const server = tlsServerOf(tls, facts, serve, onRefused);
-      const isListening = (): boolean => this.#server.listening;
-      const own = { handshakeTimeoutMs: HANDSHAKE_MS, tlsConnections, onRefused, isListening };
+      const acceptor = (): Server => this.#server;
+      const own = { handshakeTimeoutMs: HANDSHAKE_MS, tlsConnections, onRefused, acceptor };
       awaitFirstBytes(server, { ...own, protocol: 'kafka' }, connections.timers);
       open = (socket) => void server.emit('connection', socket);
     }

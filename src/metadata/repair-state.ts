@@ -24,6 +24,11 @@ export interface PartitionMarksRecord extends PartitionMarks {
 export interface RepairState {
   /** The vote of a node that is gone, while it passes to another. */
   readonly owedVote?: { readonly fromId: NodeId; readonly heirId: NodeId } | undefined;
+  /**
+   * The lost voters whose vote passes on if their replacement never joins. An entry counts only while
+   * its broker is `lostAs` a voter.
+   */
+  readonly awaitedVoters: readonly NodeId[];
   /** The empty data directories that have replaced lost ones without a command. */
   readonly replaced: readonly { readonly nodeId: NodeId; readonly directoryId: string }[];
 }
@@ -63,7 +68,7 @@ export function withCurrentMarks<Topic extends Marked>(topic: Topic, index: numb
   const after = {
     ...before,
     isAutomatic: before.isAutomatic && partition.adding.length + partition.removing.length > 0,
-    heldFor: stillOut(partition, before.heldFor),
+    heldFor: heldWith(before, [], partition),
   };
   return isSame(before, after) ? topic : withMarks(topic, index, after);
 }
@@ -76,8 +81,15 @@ export const keptFromMove = (
 ): NodeId[] =>
   isAutomatic ? heldFor.filter((node) => removing.includes(node) && !isr.includes(node)) : [];
 
-export const stillOut = ({ replicas, isr }: Replicas, nodes: readonly NodeId[]): NodeId[] =>
-  nodes.filter((node) => replicas.includes(node) && !isr.includes(node));
+/** The nodes that are held and those that are `added`, as far as they are replicas out of sync. */
+export const heldWith = (
+  { heldFor }: PartitionMarks,
+  added: Iterable<NodeId>,
+  { replicas, isr }: Pick<Replicas, 'replicas' | 'isr'>,
+): NodeId[] =>
+  [...new Set([...heldFor, ...added])].filter(
+    (node) => replicas.includes(node) && !isr.includes(node),
+  );
 
 export const isSame = (a: PartitionMarks, b: PartitionMarks): boolean =>
   a.isPinned === b.isPinned && a.isAutomatic === b.isAutomatic && `${a.heldFor}` === `${b.heldFor}`;

@@ -2,13 +2,13 @@ import { METADATA_VERSION, REPAIR_LEVEL } from '../model/features.ts';
 import type { NodeId, TopicId } from '../model/ids.ts';
 import type { MetadataImage } from './image.ts';
 import {
+  heldWith,
   isSame,
   marksOf,
   type PartitionMarks,
   type PartitionMarksRecord,
   type RepairState,
   type RepairStateRecord,
-  stillOut,
 } from './repair-state.ts';
 
 export const canRepair = ({ features }: MetadataImage): boolean =>
@@ -37,14 +37,26 @@ export function holdRecords(
   const topic = image.topics.get(topicId);
   const partition = topic?.partitions[index];
   if (partition === undefined) return [];
-  const all = new Set([...marksOf(topic!, index).heldFor, ...nodeIds]);
-  return markRecords(image, topicId, index, { heldFor: stillOut(partition, [...all]) });
+  const heldFor = heldWith(marksOf(topic!, index), nodeIds, partition);
+  return markRecords(image, topicId, index, { heldFor });
 }
 
 export const repairRecord = (
   { repair }: MetadataImage,
   changes: Partial<RepairState>,
-): RepairStateRecord => ({ type: 'repair-state', replaced: [], ...repair, ...changes });
+): RepairStateRecord => ({
+  type: 'repair-state',
+  awaitedVoters: [],
+  replaced: [],
+  ...repair,
+  ...changes,
+});
 
-export const cancelOwedVote = (image: MetadataImage): RepairStateRecord[] =>
-  image.repair?.owedVote === undefined ? [] : [repairRecord(image, { owedVote: undefined })];
+export const awaitedVotersOf = ({ repair, brokers }: MetadataImage): NodeId[] =>
+  repair?.awaitedVoters.filter((id) => brokers.get(id)?.lostAs === 'voter') ?? [];
+
+/** The record after which no vote passes on, until another is lost. None if that is so already. */
+export const cancelOwedVotes = (image: MetadataImage): RepairStateRecord[] =>
+  image.repair?.owedVote === undefined && awaitedVotersOf(image).length === 0
+    ? []
+    : [repairRecord(image, { owedVote: undefined, awaitedVoters: [] })];

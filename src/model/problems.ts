@@ -4,8 +4,18 @@ import { nameList } from './name-list.ts';
 export const severities = ['critical', 'error', 'warning'] as const;
 type Severity = (typeof severities)[number];
 
-/** Every kind of problem that a check of health can find. The manual has a row for each. */
-export const problemKinds = {
+/** The kinds that name nodes which work as usual. */
+const kindsOfSoundNodes = {
+  'repair-running': 'warning',
+  'replicas-together': 'warning',
+  'voters-together': 'warning',
+  'voters-too-few': 'warning',
+  'voter-list-outdated': 'warning',
+  'broker-empty': 'warning',
+  'not-checked': 'warning',
+} as const;
+
+const kindsOfFaults = {
   'no-controller': 'critical',
   'partition-offline': 'critical',
   'partition-waiting': 'critical',
@@ -26,13 +36,7 @@ export const problemKinds = {
   'deleted-topic-waiting': 'warning',
   'few-copies': 'warning',
   'repair-needed': 'warning',
-  'repair-running': 'warning',
-  'replicas-together': 'warning',
-  'voters-together': 'warning',
   'voter-missing': 'warning',
-  'voters-too-few': 'warning',
-  'voter-list-outdated': 'warning',
-  'broker-empty': 'warning',
   'restore-unfinished': 'warning',
   'standby-behind': 'warning',
   'history-replaced': 'warning',
@@ -42,8 +46,13 @@ export const problemKinds = {
   'queue-held-up': 'warning',
   'queue-holds-retention': 'warning',
   'transaction-overdue': 'warning',
-  'not-checked': 'warning',
 } as const;
+
+/** Every kind of problem that a check of health can find. The manual has a row for each. */
+export const problemKinds: typeof kindsOfFaults & typeof kindsOfSoundNodes = {
+  ...kindsOfFaults,
+  ...kindsOfSoundNodes,
+};
 export type ProblemKind = keyof typeof problemKinds;
 
 export interface Advice {
@@ -75,6 +84,10 @@ export const problem = (
   nodeIds,
   partitions: partitions.slice(0, LISTED_PARTITIONS_MAX),
 });
+
+/** The nodes that may not catch up by themselves. */
+export const sickIdsOf = ({ kind, nodeIds }: Problem): readonly number[] =>
+  kind in kindsOfSoundNodes ? [] : nodeIds;
 
 export const isWarning = ({ severity }: Problem): boolean => severity === 'warning';
 

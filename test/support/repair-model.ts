@@ -1,3 +1,4 @@
+import { changeVoters } from '../../src/controller/brokers/node-replacement.ts';
 import { ChangePlan, newPartitions } from '../../src/controller/change-plan.ts';
 import { changeEach } from '../../src/controller/partitions/partition-changes.ts';
 import { needsOf } from '../../src/controller/repair/needs.ts';
@@ -118,6 +119,14 @@ export class RepairModel extends ClusterMetadata {
     if (known?.lostAs === 'voter') this.members.get(id).role = 'voter';
     const peerAddress = `node${id}:9093`;
     this.register(id, `${this.image.position}`, { rack, machine, directoryId, peerAddress });
+  }
+
+  /** As `varve quorum add-voter` does. */
+  addVoter(id: number): Promise<void> {
+    return changeVoters(this.controller, this.#quorum, id, async () => {
+      if (!this.members.has(id)) throw new Error(`node ${id} is no member`);
+      await this.#quorum.promote({ id });
+    });
   }
 
   /** A new controller. */

@@ -4,7 +4,7 @@ import { canGoOnWithoutWitness } from '../../controller/partitions/give-up-witne
 import { Report } from '../../controller/repair/situation.ts';
 import { PeriodicTask } from '../../env/periodic-task.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
-import type { TopicLogConfig } from '../../log/topic-config.ts';
+import { type TopicLogConfig, topicLogSettings } from '../../log/topic-config.ts';
 import { liveTopics, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
 import { canRepair } from '../../metadata/repair.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
@@ -68,7 +68,7 @@ export class WitnessWaits {
       'INVALID_UPDATE_VERSION',
     );
     const named = new Set(partitions.map(partitionName));
-    const suspects = suspectsIn(image).filter(
+    const suspects = suspectsIn(liveTopics(image)).filter(
       (each) => named.size === 0 || named.has(partitionName(each)),
     );
     const { waiting, failure } = await this.#waiting(suspects, image);
@@ -79,14 +79,18 @@ export class WitnessWaits {
   async #endOverdue(): Promise<void> {
     const { clock, logger, topicDefaults, ending: signal } = this.#deps;
     const image = this.#deps.image();
-    const limitOf = ({ configs }: TopicImage): number =>
+    const topics = this.#deps.isActive() && canRepair(image) ? liveTopics(image) : [];
+    const limitOf = (configs: TopicImage['configs']): number =>
       logConfigOf(image, configs, topicDefaults).config.witnessWaitMs;
-    const limits = new Map<string, number>();
-    const isLimited = ({ topic, image: known, partition }: Suspect): boolean =>
-      canGoOnWithoutWitness(image, known.partitions[partition]!) &&
-      (limits.get(topic) ?? limits.set(topic, limitOf(known)).get(topic)!) >= 0;
-    const suspects = this.#deps.isActive() && canRepair(image) ? suspectsIn(image) : [];
-    const { waiting } = await this.#waiting(suspects.filter(isLimited), image);
+    const usual = limitOf(new Map());
+    const { key } = topicLogSettings.witnessWaitMs;
+    const limits = new Map(
+      topics.map(({ name, configs }) => [name, configs.has(key) ? limitOf(configs) : usual]),
+    );
+    const suspects = suspectsIn(topics.filter(({ name }) => limits.get(name)! >= 0)).filter(
+      (each) => canGoOnWithoutWitness(image, each.image.partitions[each.partition]!),
+    );
+    const { waiting } = await this.#waiting(suspects, image);
     const [before, nowMs] = [this.#sinceMs, clock.monotonicMs()];
     this.#sinceMs = new Map(
       waiting.map(partitionName).map((name) => [name, before.get(name) ?? nowMs]),
@@ -149,8 +153,8 @@ export class WitnessWaits {
 }
 
 /** A leader that has returned from a crash is alone in sync. */
-const suspectsIn = (metadata: MetadataImage): Suspect[] =>
-  liveTopics(metadata).flatMap((image) =>
+const suspectsIn = (topics: readonly TopicImage[]): Suspect[] =>
+  topics.flatMap((image) =>
     image.partitions.flatMap(({ leader, isr, replicas }, partition) =>
       leader !== null && isr.length === 1 && replicas.length > 1
         ? { topic: image.name, partition, image }

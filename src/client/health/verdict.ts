@@ -8,6 +8,7 @@ import {
   partitionArguments,
   problem,
   severities,
+  sickIdsOf,
 } from '../../model/problems.ts';
 import { spanText } from '../../model/quantities.ts';
 import { historyAdvice } from '../admin/replaced-histories.ts';
@@ -58,14 +59,9 @@ function* ofBrokers({ survey, reported }: HealthFacts): Iterable<Problem> {
   if (upgrade !== undefined) yield problem('upgrade-unfinished', upgrade);
 }
 
-/** The nodes that these name catch up as usual. */
-const NOT_SICKNESS = ['not-checked', 'voters-together', 'broker-empty', 'repair-running'];
-
 /** Each partition counts once, under its worst ailment. */
 function* ofPartitions({ ailing, reported }: HealthFacts): Iterable<Problem> {
-  const sickIds = reported.flatMap(({ kind, nodeIds }) =>
-    NOT_SICKNESS.includes(kind) ? [] : nodeIds,
-  );
+  const sickIds = reported.flatMap(sickIdsOf);
   for (const [ailment, alike] of Map.groupBy(ailing, ({ problems }) => problems[0]!))
     yield ofAilment(ailment, alike, sickIds);
 }

@@ -1,7 +1,13 @@
 import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
-import { cancelOwedVote, repairRecord } from '../../metadata/repair.ts';
+import {
+  awaitedVotersOf,
+  cancelOwedVotes,
+  canRepair,
+  repairRecord,
+} from '../../metadata/repair.ts';
+import type { RepairState } from '../../metadata/repair-state.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { BrokerEpoch, NodeId } from '../../model/ids.ts';
 import type { QuorumMember } from '../api/quorum-api.ts';
@@ -61,16 +67,16 @@ export async function giveUpNode(
       isVoter && image.repair?.owedVote?.fromId !== id
         ? 'voter'
         : (known?.lostAs ?? broker?.lostAs ?? 'observer');
-    if (automatic === undefined || known?.lostAs !== undefined)
-      return replaceBroker(image, position, id, role);
-    if (!automatic.holdsIn(image))
-      throw new ApiError(Errors.INVALID_REQUEST, 'the cluster has changed meanwhile');
-    const others = image.repair?.replaced.filter(
-      ({ nodeId }) => nodeId !== id && image.brokers.has(nodeId),
-    );
-    const replaced = [...(others ?? []), { nodeId: id, directoryId: automatic.directoryId }];
+    const changes: Partial<RepairState> = {
+      ...(role === 'voter' &&
+        known?.lostAs !== 'voter' &&
+        canRepair(image) && { awaitedVoters: [...awaitedVotersOf(image), id] }),
+      ...(automatic &&
+        known?.lostAs === undefined && { replaced: replacedBy(automatic, image, id) }),
+    };
     const { records } = replaceBroker(image, position, id, role);
-    return { records: [...records, repairRecord(image, { replaced })], response: undefined };
+    const noted = Object.keys(changes).length > 0 ? [repairRecord(image, changes)] : [];
+    return { records: [...records, ...noted], response: undefined };
   };
   const reason = automatic
     ? `node ${id} has come back with an empty data directory, and others serve all its partitions`
@@ -85,6 +91,20 @@ export async function giveUpNode(
     // A registration that the node sent before it died may have been applied meanwhile.
     await giveUpBroker();
   });
+}
+
+/** @throws ApiError if the replacement is no longer safe */
+function replacedBy(
+  { directoryId, holdsIn }: AutomaticReplacement,
+  image: MetadataImage,
+  id: NodeId,
+): RepairState['replaced'] {
+  if (!holdsIn(image))
+    throw new ApiError(Errors.INVALID_REQUEST, 'the cluster has changed meanwhile');
+  const others = image.repair?.replaced.filter(
+    ({ nodeId }) => nodeId !== id && image.brokers.has(nodeId),
+  );
+  return [...(others ?? []), { nodeId: id, directoryId }];
 }
 
 /** Removes a broker that is gone for good, and its place in the quorum if a live majority remains. */
@@ -107,7 +127,7 @@ export async function removeNode(
   }
 }
 
-/** An operator's change of the voters ends the passing of a vote, which would undo it. */
+/** An operator's change of the voters ends the passing of votes, which would undo it. */
 export const changeVoters = (
   controller: Controller,
   quorum: QuorumAdmin,
@@ -117,9 +137,9 @@ export const changeVoters = (
   quorum.whileChangingVoters(async () => {
     // A mistyped id must change nothing.
     const isMember = quorum.here.members.some(({ nodeId }) => nodeId === id);
-    if (isMember && controller.image.repair?.owedVote !== undefined)
+    if (isMember && cancelOwedVotes(controller.image).length > 0)
       await controller.write(
-        (image) => ({ records: cancelOwedVote(image), response: undefined }),
+        (image) => ({ records: cancelOwedVotes(image), response: undefined }),
         'an operator changes the voters',
       );
     await change();

@@ -13,6 +13,7 @@ import type {
 import { isMoving, targetOf } from '../../metadata/partition-health.ts';
 import { markRecords } from '../../metadata/repair.ts';
 import {
+  heldWith,
   keptFromMove,
   marksOf,
   type PartitionMarks,
@@ -112,8 +113,8 @@ export function changeAndHold(
   index: number,
   wanted: WantedLeadership,
 ): MetadataRecord[] {
-  const all = new Set([...marksOf(topic, index).heldFor, ...(wanted.lost ?? [])]);
-  const heldFor = [...all].filter((node) => !wanted.isr.includes(node));
+  const { replicas } = topic.partitions[index]!;
+  const heldFor = heldWith(marksOf(topic, index), wanted.lost ?? [], { replicas, isr: wanted.isr });
   return markAndChange(image, topic, index, { heldFor }, wanted);
 }
 

@@ -1,3 +1,4 @@
+import { awaitedVotersOf } from '../../metadata/repair.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { nodesText } from '../../model/problems.ts';
 import type { Broker, Layout } from '../../placement/layout.ts';
@@ -21,9 +22,7 @@ export const voterWeaknesses = (
 function twoVoters(situation: Situation, layout: Layout): Finding[] {
   const { members, image } = situation;
   const voterIds = voterIdsOf(situation);
-  const isVoteOnItsWay =
-    image.repair?.owedVote !== undefined ||
-    [...image.brokers.values()].some(({ lostAs }) => lostAs === 'voter');
+  const isVoteOnItsWay = image.repair?.owedVote !== undefined || awaitedVotersOf(image).length > 0;
   if (voterIds.length !== 2 || isVoteOnItsWay) return [];
   const places = voterIds.map((id) => layout.broker(id));
   const [heir] = members

@@ -1,3 +1,4 @@
+import { awaitedVotersOf } from '../../metadata/repair.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { overlap } from '../../placement/rule.ts';
 import type { QuorumMember } from '../api/quorum-api.ts';
@@ -12,16 +13,12 @@ export function voteNeeds(situation: Situation): Need[] {
   const { image, members, standings } = situation;
   const owed = image.repair?.owedVote;
   if (owed !== undefined) return [payOff(situation, owed.fromId, owed.heirId)];
-  const voterIds = voterIdsOf(situation);
   // The vote of a data directory that was given up waits for its replacement, which may never come.
-  // If the number of voters is odd again, an operator has passed it on.
-  const hasVote = (id: NodeId): boolean =>
-    voterIds.includes(id) ||
-    (image.brokers.get(id)?.lostAs === 'voter' && voterIds.length % 2 === 0);
+  const withVote = [...voterIdsOf(situation), ...awaitedVotersOf(image)];
   const isHeardOf = (id: NodeId): boolean =>
     members.some((member) => member.nodeId === id && member.isHeardOf);
   return [...standings]
-    .filter(([id, standing]) => standing === 'gone' && hasVote(id) && !isHeardOf(id))
+    .filter(([id, standing]) => standing === 'gone' && withVote.includes(id) && !isHeardOf(id))
     .map(([id]) => withHeir(situation, id, heirsOf(situation, id)));
 }
 

@@ -132,11 +132,8 @@ class GrpcListener implements Listener {
       plain.injectConnection(socket);
     };
     const isSetUp = setUpSessions(this.#server, options, (server) => {
-      if (server.setSecureContext) {
-        const isListening = (): boolean => server.listening;
-        const own = { isListening, onPlain: options.takesPlain ? onPlain : undefined };
-        awaitFirstBytes(server, { ...options, ...own, protocol: 'grpc' }, env.timers);
-      }
+      if (server.setSecureContext)
+        awaitFirstBytes(server, { ...options, onPlain, protocol: 'grpc' }, env.timers);
       this.#guard.watch(server);
       server.prependListener('stream', takeAuthorization);
       options.tls?.whenRenewed?.(() => server.setSecureContext?.(secureContextOf(options.tls!)));

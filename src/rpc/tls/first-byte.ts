@@ -5,16 +5,21 @@ import type { OnRefused, TlsBudget } from '../transport.ts';
 /** The type of the record with which TLS begins. HTTP begins with a letter. */
 const TLS_HANDSHAKE = 22;
 
-type TlsServer = Pick<Server, 'on' | 'prependListener' | 'listeners' | 'removeAllListeners'>;
+type TlsServer = Pick<
+  Server,
+  'listening' | 'on' | 'prependListener' | 'listeners' | 'removeAllListeners'
+>;
 
 export interface FirstByteOptions {
   readonly protocol: 'kafka' | 'http' | 'grpc';
   readonly handshakeTimeoutMs: number;
   readonly tlsConnections?: TlsBudget | undefined;
   readonly onRefused: OnRefused;
-  isListening(): boolean;
-  /** Takes the connections that begin without TLS. Otherwise they fail the handshake. */
-  readonly onPlain?: ((socket: Socket) => void) | undefined;
+  /** Whether connections may begin without TLS. Otherwise they fail the handshake. */
+  readonly takesPlain?: boolean | undefined;
+  readonly onPlain?: (socket: Socket) => void;
+  /** The server that accepts the connections, if it is not the TLS server. */
+  readonly acceptor?: () => Pick<Server, 'listening'>;
 }
 
 /**
@@ -26,7 +31,7 @@ export function awaitFirstBytes(
   options: FirstByteOptions,
   timers: Timers,
 ): void {
-  const { protocol, tlsConnections, onPlain } = options;
+  const { protocol, tlsConnections, takesPlain, onPlain, acceptor = () => server } = options;
   const ofTls = server.listeners('connection');
   server.removeAllListeners('connection');
   server.on('connection', (socket: Socket) => {
@@ -41,8 +46,8 @@ export function awaitFirstBytes(
     socket.resume().once('data', (first: Buffer) => {
       timer.cancel();
       socket.off('end', drop).pause().unshift(first);
-      if (!options.isListening()) drop();
-      else if (onPlain !== undefined && first[0] !== TLS_HANDSHAKE) onPlain(socket);
+      if (!acceptor().listening) drop();
+      else if (takesPlain && onPlain && first[0] !== TLS_HANDSHAKE) onPlain(socket);
       else if (tlsConnections?.admit(socket, protocol === 'grpc') === false) drop();
       else for (const listener of ofTls) listener.call(server, socket);
     });

@@ -83,9 +83,7 @@ function createServer(options: ListenOptions, timers: Timers): Server {
   });
   // HTTP begins at this event, with any kind of socket.
   const onPlain = (socket: Socket): void => void server.emit('secureConnection', socket.resume());
-  const isListening = (): boolean => server.listening;
-  const own = { isListening, onPlain: options.takesPlain ? onPlain : undefined };
-  awaitFirstBytes(server, { ...options, ...own, protocol: 'http' }, timers);
+  awaitFirstBytes(server, { ...options, onPlain, protocol: 'http' }, timers);
   return server;
 }
 

@@ -48,6 +48,7 @@ export class BrokerWorld {
   broker!: Broker;
   useCases!: UseCases;
   /** Decides in place of the ACLs. It may be set at any time. */
+  repairFindings = [];
   authorizer: ((caller: Caller, right: Need) => boolean) | undefined;
   /** The lines of the audit log. */
   readonly audited: AuditEvent[] = [];
@@ -124,7 +125,7 @@ export class BrokerWorld {
       audit: { record: (event) => this.audited.push(event) },
     };
     const own = { config: parseSettings(brokerSettings, settings), nodeId: NODE, topicDefaults };
-    this.broker = new Broker(own, deps);
+    this.broker = new Broker(own, { ...deps, repairFindings: async () => this.repairFindings });
     const { access } = this.broker.services;
     const has = access.has.bind(access);
     access.has = (...asked) => (this.authorizer ?? has)(...asked);

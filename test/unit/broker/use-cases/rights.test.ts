@@ -149,6 +149,15 @@ test('few use cases begin without a right', () => {
   ]);
 });
 
+test('a finding about nodes is shown only to those who may describe the cluster', async () => {
+  const world = await BrokerWorld.open();
+  world.repairFindings = [{ kind: 'voters-too-few', cause: 'two', nextStep: 'add', nodeIds: [1] }];
+  const shown = async () => (await world.run(world.useCases.listBrokerProblems())).problems.length;
+  expect(await shown()).toBe(1);
+  watch(world, (right) => right === 'Describe cluster');
+  expect(await shown()).toBe(0);
+});
+
 test('an item without its right is refused, and the others go on', async () => {
   const world = await BrokerWorld.open();
   for (const name of ['a', 'b']) await world.createTopic(name);

@@ -263,9 +263,26 @@ describe('a node that stays away', () => {
 
   test('does not pass on such a vote after an operator has', async () => {
     const model = await withLostReplacement();
-    model.members.get(4).role = 'voter';
+    await model.addVoter(4);
     await model.settle();
     expect(model.voters).toEqual([1, 2, 4]);
+  });
+
+  test('still passes it on after an operator has mistyped an id', async () => {
+    const model = await withLostReplacement();
+    await expect(model.addVoter(44)).rejects.toThrow('no member');
+    await model.settle();
+    expect(model.voters).toEqual([1, 2, 6]);
+  });
+
+  test('passes on both votes if two replacements of five voters never join', async () => {
+    const model = RepairModel.of('abcdede', 5);
+    model.topic('t', [1, 2, 4], [1, 2, 5]);
+    for (const id of [4, 5])
+      expect(await emptied(model, id).step(() => model.crash(id))).toBe('replace');
+    expect(model.voters).toEqual([1, 2, 3]);
+    await model.settle();
+    expect(model.voters).toEqual([1, 2, 3, 6, 7]);
   });
 
   test('leaves a raised replication factor with its other new replica', async () => {

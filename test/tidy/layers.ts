@@ -76,6 +76,7 @@ export const packageModules: ReadonlyMap<string, string> = new Map([
   ['@aws-sdk/credential-provider-node', 'object-store'],
   ['aws4fetch', 'object-store'],
   ['openid-client', 'console'],
+  ['node-forge', 'kafka-import'],
 ]);
 
 /** Modules of Node that compute and nothing else; pure modules do without them too. */

@@ -329,7 +329,7 @@ export function makeServices(
     isController: isActive,
     retainedFrom: (partition) => topicListeners.retainedFrom(partition),
   });
-  const reports = new Peers(repairPeerMethods, replicaReports({ ...deps, replicas }), {
+  const reports = new Peers(repairPeerMethods, replicaReports({ ...deps, replicas, tiers }), {
     ...deps,
     nodeId,
   });

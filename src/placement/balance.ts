@@ -35,7 +35,7 @@ export class Balancer {
   /** Moves a replica to the best broker with room that gains so much spread. False if none does. */
   relocate(partition: Partition, from: Broker, leastGain = 0): boolean {
     const fit = this.#takers.filter(
-      (to) => spreadGain(partition, from, to) >= leastGain && to.hasRoomFor(partition.bytes),
+      (to) => spreadGain(partition, from, to) >= leastGain && fits(partition, to),
     );
     const to = bestPlace(partition, fit, from);
     if (to !== undefined) this.#move(partition, from, to);
@@ -152,11 +152,14 @@ export class Balancer {
   }
 }
 
+const fits = ({ topic, bytes }: Partition, to: Broker): boolean =>
+  to.hasRoomFor(bytes) && topic.allows(to);
+
 /** Whether a replica can move without harm to its spread, to the balance of its topic, or to a disk. */
 const mayMove = (partition: Partition, from: Broker, to: Broker): boolean =>
   !partition.replicas.includes(to) &&
   spreadGain(partition, from, to) >= 0 &&
-  to.hasRoomFor(partition.bytes) &&
+  fits(partition, to) &&
   (partition.topic.partitions.length === 1 ||
     partition.topic.replicasOn(from) > partition.topic.replicasOn(to));
 
@@ -198,7 +201,7 @@ function* chainFrom(
     for (const partition of ledBy(broker)) {
       const { topic, replicas } = partition;
       for (const next of replicas) {
-        if (via.has(next) || !next.takes) continue;
+        if (via.has(next) || !next.takes || !topic.allows(next)) continue;
         const isFree = within !== undefined || topic.partitions.length === 1;
         if (!isFree && topic.leadersOn(broker) <= topic.leadersOn(next)) continue;
         via.set(next, partition);

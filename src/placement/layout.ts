@@ -45,7 +45,13 @@ type Counts = Map<Broker, number>;
 
 export class Topic {
   readonly partitions: Partition[] = [];
+  /** The brokers to which a `Balancer` gives none of its replicas or leaderships. */
+  barred: readonly Broker[] = [];
   #counts: { readonly replicas: Counts; readonly leaders: Counts } | undefined;
+
+  allows(broker: Broker): boolean {
+    return !this.barred.includes(broker);
+  }
 
   replicasOn(broker: Broker): number {
     return this.#counted.replicas.get(broker) ?? 0;

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { isMoving, targetOf } from '../../src/metadata/partition-health.ts';
+import { minInSyncOf } from '../../src/metadata/topic-safety.ts';
 import { ApiError } from '../../src/model/errors.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { effort } from '../support/effort.ts';
@@ -74,44 +75,88 @@ test('growth ends even, with few more copies than the fewest possible', () =>
     expect(model.weaknesses().map(({ kind }) => kind)).not.toContain('replicas-together');
   }));
 
+/** Two hours of faults, after which all nodes are started. */
+async function storm(random, { model, grow }, hasSmallDisks: boolean): Promise<void> {
+  const used = model.usedBytes();
+  const limit = (id, bytes) => {
+    if (hasSmallDisks) model.nodes.get(id).totalBytes ??= 100 + bytes * (1 + random.below(10) / 8);
+  };
+  for (const [id, bytes] of used) limit(id, bytes);
+  for (let minute = 0; minute < 120; minute++, model.nowMs += MINUTE_MS) {
+    const [id, event] = [random.pick([...model.nodes.keys()]), random.below(80)];
+    const { rack } = model.nodes.get(id);
+    if (event < 3) model.crash(id);
+    else if (event < 6) model.wipe(id);
+    else if (event < 7)
+      model.crash(...[...model.nodes].flatMap(([each, node]) => (node.rack === rack ? each : [])));
+    else if (event < 30) model.start(id);
+    else if (event < 31) model.elect();
+    else if (event < 32) grow();
+    else if (event < 35 && hasSmallDisks) {
+      // Chance hardly ever hits a disk while it gets a replica.
+      const victim = random.pick([id, ...model.partitions.flatMap(({ adding }) => adding)]);
+      limit(victim, used.get(1));
+      model.fill(victim, random.pick([0.92, 1]));
+    }
+    if (2 * liveVoters(model).length <= model.voters.length) model.elect();
+    else await checkedStep(model);
+    model.sync(() => random.chance(0.3));
+  }
+  // Each volume that was not given up turns out to have been unmounted.
+  for (const [id, node] of model.nodes) {
+    if (!model.broker(id).lostAs) node.directoryId = model.broker(id).directoryId;
+    model.start(id);
+  }
+}
+
+const liveVoters = (model) => model.voters.filter((id) => model.isUp(id));
+
+test('with full disks, health names what is left, and the new nodes that it asks for help', () =>
+  eachSeed(40, async (random) => {
+    const cluster = drawCluster(random, [2, 3, 3, 3]);
+    const { model, grow } = cluster;
+    for (const { topicId } of model.image.topics.values()) {
+      const value = random.pick(['1', '2', '2', '3']);
+      model.write([{ type: 'topic-config', topicId, key: 'min.insync.replicas', value }]);
+    }
+    const harmed = () =>
+      model.partitions.filter((each) => isMoving(each) || each.isr.length < each.replicas.length);
+    await storm(random, cluster, true);
+    await model.settle();
+    const needs = model.needs();
+    expect(needs.filter(({ isUnderWay }) => isUnderWay)).toEqual([]);
+    const named = needs.flatMap(({ nodeIds = [] }) => nodeIds);
+    for (const { replicas, isr } of harmed())
+      expect(replicas.filter((id) => !isr.includes(id) && named.includes(id))).not.toEqual([]);
+    for (let count = 0; count < 4; count++) grow();
+    await model.settle();
+    // Only a new replica that has become one of too few complete copies must wait for its disk.
+    const left = model.needs().filter(({ partitions }) => partitions);
+    for (const { nextStep } of left) expect(nextStep).toMatch(/^free space on nodes? [\d, ]+$/);
+    expect(harmed().map(({ topic, index }) => ({ topic: topic.name, partition: index }))).toEqual(
+      left.flatMap(({ partitions }) => partitions),
+    );
+  }));
+
 test('after any faults the cluster becomes whole, and no step has made it worse', () =>
   eachSeed(40, async (random) => {
-    const { model, grow } = drawCluster(random, [1, 2, 3, 3, 3]);
-    const used = model.usedBytes();
-    if (random.chance(0.5))
-      for (const [id, node] of model.nodes)
-        node.totalBytes = 100 + used.get(id) * (1 + random.below(10) / 8);
+    const cluster = drawCluster(random, [1, 2, 3, 3, 3]);
+    const { model } = cluster;
     const singles = () =>
       model.partitions
         .filter(({ replicas }) => replicas.length === 1)
         .map(({ replicas }) => replicas);
     const singlesBefore = singles();
-    const liveVoters = () => model.voters.filter((id) => model.isUp(id));
-    for (let minute = 0; minute < 120; minute++, model.nowMs += MINUTE_MS) {
-      const [id, event] = [random.pick([...model.nodes.keys()]), random.below(80)];
-      const { rack } = model.nodes.get(id);
-      if (event < 3) model.crash(id);
-      else if (event < 6) model.wipe(id);
-      else if (event < 7)
-        model.crash(
-          ...[...model.nodes].flatMap(([each, node]) => (node.rack === rack ? each : [])),
-        );
-      else if (event < 30) model.start(id);
-      else if (event < 31) model.elect();
-      else if (event < 32) grow();
-      if (2 * liveVoters().length <= model.voters.length) model.elect();
-      else await checkedStep(model);
-      model.sync(() => random.chance(0.3));
-    }
-    // Each volume that was not given up turns out to have been unmounted.
-    for (const [id, node] of model.nodes) {
-      if (!model.broker(id).lostAs) node.directoryId = model.broker(id).directoryId;
-      model.start(id);
-    }
+    await storm(random, cluster, random.chance(0.5));
+    for (const node of model.nodes.values()) node.totalBytes = undefined;
     await model.settle();
     for (const { replicas, isr, ...move } of model.partitions)
       expect([isr.length, isMoving(move)]).toEqual([replicas.length, false]);
-    expect([liveVoters().length, model.voters.length, singles()]).toEqual([3, 3, singlesBefore]);
+    expect([liveVoters(model).length, model.voters.length, singles()]).toEqual([
+      3,
+      3,
+      singlesBefore,
+    ]);
     for (const id of [1, 2, 3]) {
       model.crash(id);
       model.nowMs += GONE_MS - 1;
@@ -139,10 +184,14 @@ async function checkedStep(model): Promise<void> {
       Math.min(racksOf(targetOf(before[at])), racksOf(original)),
     );
     if (leader === null) expect([...after.isr, ...after.eligible]).toEqual([...isr, ...eligible]);
-    for (const id of after.adding) {
-      filled.set(id, filled.get(id) + model.sizes.get(after.topic.name));
-      if (!adding.includes(id)) targets.add(id);
-    }
+    const copiesOf = (partition) => partition.isr.length + partition.eligible.length;
+    if (kind !== 'replace')
+      expect(copiesOf(after)).toBeGreaterThanOrEqual(
+        Math.min(copiesOf(before[at]), minInSyncOf(model.image, after.topic, after)),
+      );
+    for (const id of leader === null ? after.adding : after.replicas)
+      filled.set(id, filled.get(id) + model.sizeOf(after) - model.storedBytes(after, id));
+    for (const id of after.adding) if (!adding.includes(id)) targets.add(id);
   }
   for (const id of targets)
     expect(filled.get(id)).toBeLessThanOrEqual(0.8 * (model.nodes.get(id).totalBytes ?? Infinity));

@@ -1,5 +1,6 @@
 import { changeVoters } from '../../src/controller/brokers/node-replacement.ts';
 import { ChangePlan, newPartitions } from '../../src/controller/change-plan.ts';
+import { avoidDegraded } from '../../src/controller/partitions/avoid-degraded.ts';
 import { changeEach } from '../../src/controller/partitions/partition-changes.ts';
 import { needsOf } from '../../src/controller/repair/needs.ts';
 import { Observer } from '../../src/controller/repair/observer.ts';
@@ -13,6 +14,8 @@ import { ClusterMetadata } from './cluster-metadata.ts';
 
 export const MINUTE_MS = 60_000;
 export const GONE_MS = 15 * MINUTE_MS;
+/** The share of a disk that takes no records. */
+const RESERVE = 0.05;
 
 export function finish(steps) {
   for (;;) {
@@ -20,6 +23,8 @@ export function finish(steps) {
     if (done) return value;
   }
 }
+
+const keyOf = ({ topic, index }, id: number): string => `${topic.name} ${index} ${id}`;
 
 function addTopic(plan, name: string, count: number, factor: number): void {
   const topicId = name.padEnd(22, 'w');
@@ -39,7 +44,7 @@ export class RepairModel extends ClusterMetadata {
   readonly config = { repairMode: 'balance', repairDelayMs: GONE_MS };
   /** Of the metadata quorum, by node id. */
   readonly members = new Map();
-  /** By node id: where it runs, its disk, and the data directory that it starts with. */
+  /** By node id: where it runs, its disk, the `otherBytes` on that, and its data directory. */
   readonly nodes = new Map();
   /** The size of each partition, by topic. */
   readonly sizes = new Map();
@@ -50,6 +55,8 @@ export class RepairModel extends ClusterMetadata {
   /** All steps that were taken. */
   readonly steps = [];
   copies = 0;
+  /** The bytes of the replicas that have begun to copy, by `keyOf`. */
+  readonly #partial = new Map();
   readonly #listeners = {};
   readonly observer = new Observer(this.config, { monotonicMs: () => this.nowMs }, this.#replica());
 
@@ -76,6 +83,13 @@ export class RepairModel extends ClusterMetadata {
   override write(records): void {
     const before = this.image;
     if (records.length > 0) this.image = replayAll(before, records, before.position);
+    if (this.#partial.size > 0) {
+      const lagging = this.partitions.flatMap((each) =>
+        each.replicas.flatMap((id) => (each.isr.includes(id) ? [] : keyOf(each, id))),
+      );
+      for (const key of new Set(this.#partial.keys()).difference(new Set(lagging)))
+        this.#partial.delete(key);
+    }
     this.#listeners.image(before, this.image);
   }
 
@@ -117,6 +131,9 @@ export class RepairModel extends ClusterMetadata {
     if (node.isWaiting || this.isUp(id)) return;
     if (!this.members.has(id)) this.members.set(id, { nodeId: id, directoryId, role: 'learner' });
     if (known?.lostAs === 'voter') this.members.get(id).role = 'voter';
+    if (known?.lostAs)
+      for (const partition of this.partitions)
+        if (partition.replicas.includes(id)) this.#partial.set(keyOf(partition, id), 0);
     const peerAddress = `node${id}:9093`;
     this.register(id, `${this.image.position}`, { rack, machine, directoryId, peerAddress });
   }
@@ -170,21 +187,65 @@ export class RepairModel extends ClusterMetadata {
     return this.partitions.some(isMoving);
   }
 
-  /** All replicas in service of the chosen partitions catch up. */
+  /**
+   * The replicas in service of the chosen partitions catch up as far as their disks allow. Producers
+   * are busy, so a follower on a full disk falls behind.
+   */
   sync(isChosen = () => true): void {
-    const caughtUp = ({ name }, { leader, replicas }) =>
-      leader === null || this.waiting.has(name) || !isChosen()
-        ? undefined
-        : { leader, isr: replicas.filter((id) => this.isUp(id)) };
+    const used = this.usedBytes();
+    const roomOn = (id, reserve = RESERVE) =>
+      (1 - reserve) * (this.nodes.get(id).totalBytes ?? Infinity) - used.get(id);
+    const catchesUp = (partition, id) => {
+      if (roomOn(id) < 1) return false;
+      const stored = this.storedBytes(partition, id);
+      const missing = this.sizeOf(partition) - stored;
+      const copied = Math.min(missing, roomOn(id));
+      used.set(id, used.get(id) + copied);
+      if (copied < missing) this.#partial.set(keyOf(partition, id), stored + copied);
+      return copied === missing;
+    };
+    const caughtUp = (topic, state) => {
+      const { leader, replicas } = state;
+      if (leader === null || this.waiting.has(topic.name) || !isChosen()) return undefined;
+      const partition = { topic, index: topic.partitions.indexOf(state), ...state };
+      const isr = replicas.filter(
+        (id) => this.isUp(id) && (id === leader || catchesUp(partition, id)),
+      );
+      return { leader, isr };
+    };
     this.write(changeEach(this.image, caughtUp));
+    for (const { nodeId, brokerEpoch } of this.image.brokers.values()) {
+      const wasFull = this.image.degradedBrokers.has(nodeId);
+      const isFull = wasFull ? roomOn(nodeId, 2 * RESERVE) < 0 : roomOn(nodeId) < 1;
+      if (isFull === wasFull || !this.isUp(nodeId)) continue;
+      const cause = isFull ? 'full-disk' : null;
+      this.write([{ type: 'broker-degraded', nodeId, brokerEpoch, cause }]);
+      this.write(avoidDegraded(this.image, Infinity, new Set()));
+    }
   }
 
-  /** The bytes on each node. New replicas of moves are still empty. */
+  /** Other files take the disk of a node up to this share. */
+  fill(id: number, share = 1): void {
+    const node = this.nodes.get(id);
+    const more = share * node.totalBytes - this.usedBytes().get(id);
+    node.otherBytes = (node.otherBytes ?? 0) + Math.max(0, more);
+  }
+
+  sizeOf({ topic }): number {
+    return this.sizes.get(topic.name) ?? 0;
+  }
+
+  storedBytes(partition, id: number): number {
+    const isNew = partition.adding.includes(id) && !partition.isr.includes(id);
+    return this.#partial.get(keyOf(partition, id)) ?? (isNew ? 0 : this.sizeOf(partition));
+  }
+
+  /** The bytes on the disk of each node. */
   usedBytes(): Map<number, number> {
-    const used = new Map([...this.nodes.keys()].map((id) => [id, 0]));
-    for (const { topic, replicas, adding } of this.partitions)
-      for (const id of replicas)
-        if (!adding.includes(id)) used.set(id, used.get(id) + (this.sizes.get(topic.name) ?? 0));
+    const used = new Map([...this.nodes].map(([id, { otherBytes = 0 }]) => [id, otherBytes]));
+    for (const partition of this.partitions)
+      for (const id of partition.replicas)
+        used.set(id, used.get(id) + this.storedBytes(partition, id));
     return used;
   }
 
@@ -193,19 +254,24 @@ export class RepairModel extends ClusterMetadata {
       this.usedBytes(),
       new Map([...this.nodes.keys()].map((id) => [id, []])),
     ];
-    for (const { topic, index, leader, leaderEpoch } of this.partitions) {
-      const servedEpoch = this.waiting.has(topic.name) ? undefined : leaderEpoch;
-      const bytes = this.sizes.get(topic.name) ?? 0;
-      replicas.get(leader)?.push({ topicId: topic.topicId, partition: index, bytes, servedEpoch });
+    for (const each of this.partitions) {
+      const { topic, index, leader, leaderEpoch } = each;
+      for (const id of each.replicas)
+        replicas.get(id).push({
+          topicId: topic.topicId,
+          partition: index,
+          bytes: this.storedBytes(each, id),
+          servedEpoch: id === leader && !this.waiting.has(topic.name) ? leaderEpoch : undefined,
+        });
     }
     const [reports, directories] = [new Map(), new Map()];
-    for (const [id, { totalBytes, directoryId, isElsewhere }] of this.nodes) {
+    for (const [id, { totalBytes, directoryId, isElsewhere, lacksBucket }] of this.nodes) {
       const disk =
         totalBytes === undefined ? {} : { totalBytes, freeBytes: totalBytes - used.get(id) };
       this.observer.noteDisk(id, disk);
       directories.set(id, isElsewhere ? '' : directoryId);
       if (this.isUp(id) && !this.silent.has(id))
-        reports.set(id, new Report({ ...disk, replicas: replicas.get(id) }));
+        reports.set(id, new Report({ ...disk, lacksBucket, replicas: replicas.get(id) }));
     }
     return { reports, directories };
   }

@@ -9,6 +9,7 @@ import { ApiError, Errors } from '../../model/errors.ts';
 import type { DamagedReplica } from '../../model/ids.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type { RepairService } from '../../rpc/generated/varve/internal/v1/repair.ts';
+import type { Tiers } from '../../tier/tiers.ts';
 
 /** For the metadata to arrive, and for the disk to tell its free space. */
 const REPORT_MS = 3_000;
@@ -18,6 +19,7 @@ interface ReportDeps {
   readonly metadata: Pick<MetadataReplica, 'reached'>;
   readonly logs: LogDirectory;
   readonly replicas: ReplicaManager;
+  readonly tiers: Pick<Tiers, 'problem'>;
 }
 
 /** Tells the active controller what only this broker knows of its replicas. */
@@ -26,6 +28,7 @@ export const replicaReports = ({
   metadata,
   logs,
   replicas,
+  tiers,
 }: ReportDeps): RepairService => ({
   async reportReplicas({ position }) {
     const look = async (late: AbortSignal) => {
@@ -36,6 +39,7 @@ export const replicaReports = ({
     if (space === undefined) throw new ApiError(Errors.REQUEST_TIMED_OUT, 'the broker lags');
     return {
       ...diskSizeOf(space),
+      lacksBucket: tiers.problem !== undefined,
       replicas: Array.from(replicas.partitions(), (replica) => ({
         topicId: replica.topicId,
         partition: replica.topicPartition.partition,

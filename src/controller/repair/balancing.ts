@@ -1,8 +1,9 @@
-import { topicState } from '../../metadata/image.ts';
 import { isMoving } from '../../metadata/partition-health.ts';
+import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { Balancer, type Planning } from '../../placement/balance.ts';
 import type { Broker } from '../../placement/layout.ts';
+import { holdUpsOf } from './hold-ups.ts';
 import { BATCH } from './rebuilds.ts';
 import { type Need, roomOn, type Situation } from './situation.ts';
 import { type Entry, mayMove, moveOf, nameOf, type Workspace, workspaceOf } from './workspace.ts';
@@ -16,8 +17,8 @@ export function* balancingNeeds(situation: Situation): Planning<Need[]> {
   if ([...situation.standings.values()].includes('unsettled')) return [];
   const workspace = yield* workspaceOf(situation);
   const { layout, entries } = workspace;
-  const isStalled = ({ state, marks }: Entry): boolean =>
-    marks.heldFor.length > 0 || state.adding.some((id) => situation.standings.get(id) === 'gone');
+  const isStalled = ({ topic, state, marks }: Entry): boolean =>
+    marks.heldFor.length > 0 || holdUpsOf(situation, topic, state).length > 0;
   for (const entry of entries) {
     if (isMoving(entry.state) && !isStalled(entry)) return [];
     entry.placed.isFixed = !isBalanced(entry) || !isInSync(entry);
@@ -49,14 +50,14 @@ const isBalanced = (entry: Entry): boolean =>
   mayMove(entry) &&
   !isMoving(entry.state) &&
   !entry.marks.isPinned &&
-  topicState(entry.topic) === 'live';
+  entry.topic.deletion === undefined;
 
-const isInSync = ({ state }: Entry, except?: number): boolean =>
-  state.replicas.every((node) => node === except || state.isr.includes(node));
+const isInSync = ({ state }: Entry): boolean =>
+  state.replicas.every((node) => state.isr.includes(node));
 
 /** Takes the largest replica that fits elsewhere from one nearly full disk of each machine. */
 function* relieve(
-  { evidence, disks, mayRelieve }: Situation,
+  { image, evidence, disks, mayRelieve }: Situation,
   { layout, entries }: Workspace,
   balancer: Balancer,
 ): Planning<{ relieved: number[]; stuck: Need[] }> {
@@ -70,14 +71,13 @@ function* relieve(
     const offers: { readonly entry: Entry; readonly from: Broker }[] = [];
     for (const entry of entries) {
       const { replicas, bytes } = entry.placed;
-      // A full broker is degraded, and so out of sync itself.
+      const { isr } = entry.state;
+      // A full broker falls out of sync. Its replica goes first if the partition is short of them.
+      const mayLeave = ({ nodeId }: Broker): boolean =>
+        !isr.includes(nodeId as NodeId) ||
+        isr.length >= minInSyncOf(image, entry.topic, entry.state);
       for (const from of replicas)
-        if (
-          crowded.includes(from) &&
-          bytes > 0 &&
-          isBalanced(entry) &&
-          isInSync(entry, from.nodeId)
-        )
+        if (crowded.includes(from) && bytes > 0 && isBalanced(entry) && mayLeave(from))
           offers.push({ entry, from });
       yield;
     }

@@ -3,10 +3,13 @@ import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import { nodesText } from '../../model/problems.ts';
 import type { Planning } from '../../placement/balance.ts';
 import { balancingNeeds } from './balancing.ts';
+import { bucketNeeds } from './bucket-users.ts';
 import { emptyDiskNeeds } from './empty-disks.ts';
+import { holdUpsOf } from './hold-ups.ts';
 import { rebuildNeeds } from './rebuilds.ts';
 import type { Need, Situation } from './situation.ts';
 import { voteNeeds } from './votes.ts';
+import { nameOf } from './workspace.ts';
 
 /**
  * All that automatic repair has to do, the most urgent first. The first step among them is the next.
@@ -16,6 +19,7 @@ export function* needsOf(situation: Situation): Planning<Need[]> {
   const needs = [
     ...emptyDiskNeeds(situation),
     ...voteNeeds(situation),
+    ...bucketNeeds(situation),
     ...(yield* rebuildNeeds(situation)),
     ...movesUnderWay(situation),
   ];
@@ -23,15 +27,20 @@ export function* needsOf(situation: Situation): Planning<Need[]> {
   return isBalancing ? [...needs, ...(yield* balancingNeeds(situation))] : needs;
 }
 
-function movesUnderWay({ image }: Situation): Need[] {
+function movesUnderWay(situation: Situation): Need[] {
   const partitions: TopicPartition[] = [];
   const held: TopicPartition[] = [];
   const keptIds = new Set<NodeId>();
-  for (const { name: topic, marks: all, partitions: states } of image.topics.values()) {
-    for (const [partition, marks] of all ?? []) {
-      const kept = keptFromMove(marks, states[partition]!.removing, states[partition]!.isr);
+  for (const topic of situation.image.topics.values()) {
+    for (const [index, marks] of topic.marks ?? []) {
+      const state = topic.partitions[index]!;
+      const kept = keptFromMove(marks, state.removing, state.isr);
       for (const node of kept) keptIds.add(node);
-      if (marks.isAutomatic) (kept.length > 0 ? held : partitions).push({ topic, partition });
+      if (!marks.isAutomatic) continue;
+      if (kept.length > 0) held.push(nameOf({ topic, index }));
+      // The rebuilds name a move that is held up.
+      else if (holdUpsOf(situation, topic, state).length === 0)
+        partitions.push(nameOf({ topic, index }));
     }
   }
   const nodeIds = [...keptIds];

@@ -77,7 +77,12 @@ export class Repairer {
     const find = async (): Promise<void> => {
       const assumed = await this.#needs.of(situation);
       const needs = hasStep(assumed) ? (this.#refused?.needs ?? assumed) : assumed;
-      const weaknesses = await this.#weaknesses.of(situation);
+      // Only the needs know why an empty broker gets nothing, and a rebalance would ignore that.
+      const weaknesses = (await this.#weaknesses.of(situation)).filter(
+        ({ kind, nodeIds }) =>
+          kind !== 'broker-empty' ||
+          !needs.some((need) => need.nodeIds?.some((id) => nodeIds?.includes(id))),
+      );
       this.#findings = [...needs.map((need) => findingOf(need, situation)), ...weaknesses];
     };
     await withTimeout(FINDINGS_MS, this.#deps.timers, find, undefined);

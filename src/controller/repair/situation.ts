@@ -40,10 +40,12 @@ export interface Applicant {
 /** What a broker has said of itself, after it had the metadata that a decision rests on. */
 export class Report {
   readonly disk: DiskSize;
+  readonly lacksBucket: boolean;
   readonly #replicas: ReadonlyMap<string, ReportedReplica[]>;
 
-  constructor({ replicas, ...disk }: ReportReplicasResponse) {
+  constructor({ replicas, lacksBucket, ...disk }: ReportReplicasResponse) {
     this.disk = disk;
+    this.lacksBucket = lacksBucket;
     const byTopic = new Map<string, ReportedReplica[]>();
     for (const replica of replicas) {
       const ofTopic = byTopic.get(replica.topicId) ?? [];

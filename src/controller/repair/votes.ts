@@ -14,13 +14,22 @@ export function voteNeeds(situation: Situation): Need[] {
   const owed = image.repair?.owedVote;
   if (owed !== undefined) return [payOff(situation, owed.fromId, owed.heirId)];
   // The vote of a data directory that was given up waits for its replacement, which may never come.
-  const withVote = [...voterIdsOf(situation), ...awaitedVotersOf(image)];
+  const withVote = new Set([...voterIdsOf(situation), ...awaitedVotersOf(image)]);
   const isHeardOf = (id: NodeId): boolean =>
     members.some((member) => member.nodeId === id && member.isHeardOf);
   return [...standings]
-    .filter(([id, standing]) => standing === 'gone' && withVote.includes(id) && !isHeardOf(id))
-    .map(([id]) => withHeir(situation, id, heirsOf(situation, id)));
+    .filter(([id, standing]) => standing === 'gone' && withVote.has(id) && !isHeardOf(id))
+    .map(([id]) =>
+      withVote.size % 2 === 0 ? surplus(id) : withHeir(situation, id, heirsOf(situation, id)),
+    );
 }
+
+/** An even number tolerates no more faults than one fewer, so an operator is likely within a change. */
+const surplus = (fromId: NodeId): Need => ({
+  cause: `voter ${fromId} is gone, and its vote does not pass on, as the number of voters is even`,
+  nextStep: `start it, or run "varve quorum remove-voter ${fromId}"`,
+  nodeIds: [fromId],
+});
 
 function payOff(situation: Situation, fromId: NodeId, heirId: NodeId): Need {
   const voterOf = (id: NodeId): QuorumMember | undefined =>

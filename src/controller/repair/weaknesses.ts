@@ -1,4 +1,3 @@
-import { topicState } from '../../metadata/image.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { nodesText } from '../../model/problems.ts';
 import { Balancer, type Planning } from '../../placement/balance.ts';
@@ -22,7 +21,7 @@ export function* weaknessesOf(
   for (const broker of layout.brokers)
     Object.assign(broker, { takes: broker.gives, roomBytes: Number.POSITIVE_INFINITY });
   for (const { placed, marks, topic } of entries)
-    yield void Object.assign(placed, { isFixed: marks.isPinned || topicState(topic) !== 'live' });
+    yield void Object.assign(placed, { isFixed: marks.isPinned || topic.deletion !== undefined });
   const byItself = situation.repairMode === 'balance' ? ', if the controller does not do it' : '';
   const nextStep = `run "varve cluster rebalance"${byItself}`;
   const findings = voterWeaknesses(situation, layout, listedIds);

@@ -4,6 +4,7 @@ import { marksOf, type PartitionMarks } from '../../metadata/repair-state.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import type { Planning } from '../../placement/balance.ts';
 import type { Layout, Partition } from '../../placement/layout.ts';
+import { idsWithoutBucket, needsBucket } from './bucket-users.ts';
 import { type AutomaticMove, brokersOf, type Situation, servedBytes } from './situation.ts';
 
 /** A partition of the metadata, with its twin in a layout. */
@@ -25,17 +26,22 @@ export interface Workspace {
 export function* workspaceOf(situation: Situation): Planning<Workspace> {
   const { image, evidence } = situation;
   const layout = brokersOf(situation);
+  const withoutBucket = idsWithoutBucket(situation).map((id) => layout.broker(id));
   const entries: Entry[] = [];
   for (const topic of image.topics.values()) {
     const own = layout.addTopic();
+    if (needsBucket(image, topic)) own.barred = withoutBucket;
     for (const [index, state] of topic.partitions.entries()) {
       const bytes = servedBytes(situation, topic, index);
       const placed = layout.addPartition(own, targetOf(state), bytes);
-      for (const node of state.adding) {
+      for (const node of state.replicas) {
+        // A disk that is being refilled looks emptier than it will be, like the target of a move.
+        const isNew = state.adding.includes(node);
+        if (!isNew && (state.isr.includes(node) || !evidence?.reports.has(node))) continue;
         const copied = evidence?.reports.get(node)?.of(topic.topicId, index)?.bytes ?? 0;
         layout.broker(node).machine.incomingBytes += Math.max(0, placed.bytes - copied);
         // Nobody can say how much is still to come.
-        if (bytes === undefined && Number.isFinite(layout.broker(node).roomBytes))
+        if (isNew && bytes === undefined && Number.isFinite(layout.broker(node).roomBytes))
           layout.broker(node).takes = false;
       }
       const marks = marksOf(topic, index);

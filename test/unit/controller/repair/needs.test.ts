@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { giveUpWitnesses } from '../../../../src/controller/partitions/give-up-witnesses.ts';
+import { giveUpReplicas } from '../../../../src/controller/partitions/partition-changes.ts';
 import {
   move,
   reassignPartitions,
@@ -268,6 +269,17 @@ describe('a node that stays away', () => {
     expect(model.voters).toEqual([1, 2, 4]);
   });
 
+  test('keeps its vote for the operator who has added a voter in its place', async () => {
+    const model = withTopic('     ', [1, 2]);
+    model.crash(3);
+    await model.addVoter(4);
+    await model.settle();
+    expect(model.voters).toEqual([1, 2, 3, 4]);
+    expect(model.needs()).toMatchObject([
+      { nextStep: 'start it, or run "varve quorum remove-voter 3"' },
+    ]);
+  });
+
   test('still passes it on after an operator has mistyped an id', async () => {
     const model = await withLostReplacement();
     await expect(model.addVoter(44)).rejects.toThrow('no member');
@@ -481,6 +493,162 @@ describe('balancing', () => {
     assign(model, 't', [4, 1, 2]);
     expect(marks()).toMatchObject({ isAutomatic: false, isPinned: true });
   });
+});
+
+const configure = (model, key: string, value: string) =>
+  model.write([
+    { type: 'topic-config', topicId: topicByName(model.image, 't').topicId, key, value },
+  ]);
+
+describe('a full disk', () => {
+  /** Each replica takes a tenth of a disk. */
+  function withDisks(racks: string, ...partitions: number[][]) {
+    const model = withTopic(racks, ...partitions);
+    model.sizes.set('t', 100);
+    for (const node of model.nodes.values()) node.totalBytes = 1_000;
+    return model;
+  }
+
+  function filled(model, ...ids: number[]) {
+    for (const id of ids) model.fill(id);
+    model.sync();
+    return model;
+  }
+
+  const inSync = (model) => model.partitions.map(({ isr }) => isr.toSorted().join('')).join(' ');
+
+  test.each(['2', '3'])(
+    'is relieved beside another, with min.insync.replicas=%s',
+    async (minimum) => {
+      const model = withDisks('   ', [3, 1, 2]);
+      configure(model, 'min.insync.replicas', minimum);
+      await filled(model, 1, 2).settle();
+      expect(inSync(model)).toBe('3');
+      for (const _ of [4, 5]) model.join(' ');
+      await model.settle();
+      expect(inSync(model)).toBe('345');
+    },
+  );
+
+  test('gives the only free broker a replica that is behind, and not the last in sync', async () => {
+    const model = withDisks('    ', [1, 2, 3]);
+    model.fill(1, 0.92);
+    await filled(model, 2, 3).settle();
+    expect([inSync(model), model.isMoving]).toEqual(['14', false]);
+  });
+
+  test('does not come of a move to a disk that is being refilled', async () => {
+    const model = withDisks('    ', [1, 2, 4], [1, 2, 3]);
+    model.sizes.set('t', 550);
+    for (const id of [1, 2, 3]) model.nodes.get(id).totalBytes = undefined;
+    await goneAfterDelay(model, 3).settle();
+    expect(await emptied(model, 4).step()).toBe('replace');
+    model.nowMs += GONE_MS;
+    expect([await model.step(), causes(model)]).toEqual([
+      undefined,
+      [expect.stringContaining('no other disk stays below 80%')],
+    ]);
+  });
+
+  test('loses a rebuild that was to reach it, once another broker has room', async () => {
+    const model = goneAfterDelay(withDisks('    ', [1, 2, 3]), 3);
+    model.config.repairMode = 'restore';
+    while (await model.step());
+    model.join(' ');
+    model.nowMs += GONE_MS;
+    expect(causes(filled(model, 4))).toEqual([
+      'node 4 has no space to catch up, and other brokers can take the replicas',
+    ]);
+    await model.settle();
+    expect(inSync(model)).toBe('125');
+  });
+
+  test('keeps a move that an operator has chosen, which does not stop the relief', async () => {
+    const model = withDisks('     ', [1, 2, 3], [1, 2, 4]);
+    assign(model, 't', [1, 2, 4]);
+    await filled(model, 4).settle();
+    expect(model.targets('t')).toMatch(/^124 [^4]+$/);
+    expect(model.needs()[0].nextStep).toMatch(/free space on node 4.*--cancel/);
+  });
+
+  test('is not exchanged for a leaving replica in the wrong rack', async () => {
+    const model = goneAfterDelay(withDisks('abcac', [2, 1, 3]), 3);
+    assign(model, 't', [2, 4, 5], true);
+    model.config.repairMode = 'restore';
+    await filled(model, 5).settle();
+    expect(model.targets('t')).toBe('243');
+  });
+
+  test('keeps a new replica that is one of too few complete copies', async () => {
+    const model = withDisks('      ', [1, 2, 3]);
+    configure(model, 'min.insync.replicas', '3');
+    model.config.repairMode = 'restore';
+    model.crash(2, 3);
+    assign(model, 't', [1, 4, 5], true);
+    model.crash(5);
+    model.start(2);
+    model.sync();
+    model.crash(2);
+    filled(model, 4).start(5);
+    model.write(giveUpReplicas(model.image, 2, [{ ...model.partitions[0].topic, partition: 0 }]));
+    await model.settle();
+    expect(model.partitions[0]).toMatchObject({ isr: [1, 5], eligible: [4] });
+    expect(model.needs()).toMatchObject([{ nextStep: 'free space on node 4' }]);
+  });
+
+  test('keeps its place in a move that an operator has chosen', async () => {
+    const model = withDisks('     ', [1, 2]);
+    assign(model, 't', [3, 2]);
+    await filled(model, 2).settle();
+    expect(model.targets('t')).toBe('32');
+  });
+});
+
+describe('a broker that cannot use the bucket', () => {
+  function withTiers(racks: string, ...partitions: number[][]) {
+    const model = withTopic(racks, ...partitions);
+    configure(model, 'remote.storage.enable', 'true');
+    model.nodes.get(4).lacksBucket = true;
+    return model;
+  }
+
+  test('gets only replicas of other topics, and health says why', async () => {
+    const model = withTiers('    ', ...Array(4).fill([1, 2, 3]));
+    model.topic('u', ...Array(4).fill([1, 2, 3]));
+    await goneAfterDelay(model, 3).settle();
+    expect([model.targets('t'), model.targets('u')].map((all) => all.includes('4'))).toEqual([
+      false,
+      true,
+    ]);
+    expect(causes(model)).toContainEqual(expect.stringMatching(/node 4.*cannot use the bucket/));
+    model.start(3);
+    await model.settle();
+    expect(model.targets('t')).not.toContain('4');
+  });
+
+  test('is not made the preferred leader of a tiered partition', async () => {
+    const model = withTiers('    ', [1, 4], [1, 4]);
+    for (const id of [2, 3]) model.silent.add(id);
+    await model.settle();
+    expect(model.targets('t')).toBe('14 14');
+  });
+
+  test('gets a rebuild if no broker can', async () => {
+    const model = withTiers('    ', [1, 2, 3]);
+    for (const node of model.nodes.values()) node.lacksBucket = true;
+    await goneAfterDelay(model, 3).settle();
+    expect(model.targets('t')).toBe('124');
+  });
+});
+
+test('a closed topic is balanced like any other', async () => {
+  const model = withTopic('    ', ...Array(4).fill([1, 2, 3]));
+  const topic = topicByName(model.image, 't');
+  const closed = { ...topic, restore: { isRunning: true } };
+  model.image = { ...model.image, topics: model.image.topics.set(topic.topicId, closed) };
+  expect(model.weaknesses()).toMatchObject([{ kind: 'broker-empty' }]);
+  await model.settle();
+  expect(counts(model)).toEqual([3, 3, 3, 3]);
 });
 
 describe('health', () => {

@@ -11,6 +11,7 @@ export interface ReportReplicasResponse {
   readonly totalBytes?: number | undefined;
   readonly freeBytes?: number | undefined;
   readonly replicas: readonly ReportedReplica[];
+  readonly lacksBucket: boolean;
 }
 
 export interface ReportedReplica {

@@ -1,0 +1,35 @@
+import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
+import { hasRemoteRecords, isTiered } from '../../metadata/tiers.ts';
+import type { NodeId } from '../../model/ids.ts';
+import { nodesText } from '../../model/problems.ts';
+import type { Need, Situation } from './situation.ts';
+
+export const needsBucket = (image: MetadataImage, topic: TopicImage): boolean =>
+  isTiered(topic) || hasRemoteRecords(image, topic.topicId);
+
+/**
+ * The brokers that could not serve the old records of a tiered topic. None if no broker could: the
+ * records that wait for the bucket then need their replicas all the more.
+ */
+export function idsWithoutBucket({ evidence }: Situation): NodeId[] {
+  const reports = [...(evidence?.reports ?? [])];
+  const ids = reports.flatMap(([id, { lacksBucket }]) => (lacksBucket ? id : []));
+  return ids.length < reports.length ? ids.sort((a, b) => a - b) : [];
+}
+
+export function bucketNeeds(situation: Situation): Need[] {
+  const { image } = situation;
+  const nodeIds = idsWithoutBucket(situation);
+  if (
+    nodeIds.length === 0 ||
+    ![...image.topics.values()].some((topic) => needsBucket(image, topic))
+  )
+    return [];
+  return [
+    {
+      cause: `no replica of a tiered topic moves to ${nodesText(nodeIds)}, which cannot use the bucket`,
+      nextStep: 'fix what "varve tier status" names',
+      nodeIds,
+    },
+  ];
+}

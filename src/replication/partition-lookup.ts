@@ -1,4 +1,4 @@
-import { liveTopic, type MetadataImage, topicByName } from '../metadata/image.ts';
+import { liveTopic, type MetadataImage, topicByName, topicState } from '../metadata/image.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, type NodeId, type TopicId } from '../model/ids.ts';
 import type { Refusal } from '../model/refusal.ts';
@@ -23,6 +23,8 @@ export interface PartitionClaim {
   readonly topicId: Uint8Array;
   /** -1 accepts any epoch. */
   readonly leaderEpoch: number;
+  /** Set only to measure replicas, which move also while their topic is closed. */
+  readonly mayBeClosed?: boolean;
   /** Set only for the marker of a transaction, which must end also in a deleted topic. */
   readonly mayBeDeleted?: boolean;
   /** Set only by a reader that can also fetch from a follower. */
@@ -78,7 +80,9 @@ export interface LookupState {
 }
 
 export function findPartition(state: LookupState, claim: PartitionClaim): FoundPartition {
-  const unusable = state.whyUnusable(claim.topic);
+  const isLetIn =
+    claim.mayBeClosed && topicState(topicByName(state.image, claim.topic)) === 'restoring';
+  const unusable = isLetIn ? undefined : state.whyUnusable(claim.topic);
   if (unusable !== undefined) return { refusal: refusal(Errors.KAFKA_STORAGE_ERROR, unusable) };
   const partition = state.partition(claim.topic, claim.partition);
   if (partition?.isDeleted && !claim.mayBeDeleted) return { refusal: notLed(state, claim) };

@@ -21,7 +21,7 @@ export function describeReplicas(
   topicPartition: TopicPartition,
 ): ReplicasResponse {
   const unclaimed = { topicId: new Uint8Array(0), leaderEpoch: NO_LEADER_EPOCH };
-  const found = lookup({ ...topicPartition, ...unclaimed });
+  const found = lookup({ ...topicPartition, ...unclaimed, mayBeClosed: true });
   if ('refusal' in found) {
     const { error, detail } = found.refusal;
     const nothing = {

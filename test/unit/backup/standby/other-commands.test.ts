@@ -36,6 +36,14 @@ test('a promotion completes after other commands at any step', { timeout: 300_00
   }
 });
 
+test('the replicas of a closed topic can be measured, so a rebalance can be planned', async () => {
+  const { standby, follow } = await backedUp();
+  await follow();
+  const [log] = await standby.run(standby.admin.describeReplicas([{ topic: 't', partition: 0 }]));
+  expect(log).toMatchObject({ logEndOffset: 1 });
+  expect((await standby.run(standby.admin.planRebalance())).moves).toEqual([]);
+});
+
 test('a follower that a promotion overtakes ends without a warning', async () => {
   const { standby, follow } = await backedUp();
   await follow();

@@ -118,7 +118,7 @@ function queueEntry(queue: QueueSettings): object {
 }
 
 /** One grant for the ACLs that differ only in their operation. */
-const grantsOf = (acls: readonly Acl[]): object[] =>
+export const grantsOf = (acls: readonly Acl[]): object[] =>
   [...Map.groupBy(acls, (acl) => aclKey({ ...acl, operation: 'All' })).values()].flatMap(
     (alike) => {
       const grant = grantOf(alike[0]!);

@@ -1,4 +1,5 @@
 import { orNothing } from '../client/admin/briefly.ts';
+import type { CallOptions } from '../client/api/calls.ts';
 import type { Client } from '../client/api/client.ts';
 import { channelsOf } from '../client/client.ts';
 import type { BrokerChannels } from '../client/cluster/broker-channels.ts';
@@ -55,6 +56,11 @@ export class Cluster {
     this.channels = channelsOf(client);
     this.env = env;
     this.signal = signal;
+  }
+
+  /** For calls of the client's `admin`. */
+  get limits(): CallOptions {
+    return this.signal ? { signal: this.signal } : {};
   }
 
   /** All metadata that were committed before the call. */

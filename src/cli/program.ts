@@ -11,6 +11,7 @@ import { addConfig } from './commands/config.ts';
 import { addConsume } from './commands/consume.ts';
 import { addEvents } from './commands/events.ts';
 import { addGroup } from './commands/group.ts';
+import { addKafka } from './commands/kafka.ts';
 import { addLocal } from './commands/local.ts';
 import { addLog } from './commands/log.ts';
 import { addOffsets } from './commands/offsets.ts';
@@ -70,6 +71,7 @@ const commands = [
   addTransaction,
   addBackup,
   addTier,
+  addKafka,
   addUser,
   addAcl,
   addQuota,

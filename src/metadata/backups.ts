@@ -17,6 +17,19 @@ export interface TopicRestore {
   readonly origins: readonly TopicOrigin[];
 }
 
+const IMPORT_PREFIX = 'kafka/';
+
+/** The `source` of a topic that `varve kafka import` fills. */
+export const importSource = (clusterId: string, topicId: string): string =>
+  `${IMPORT_PREFIX}${clusterId}/${topicId}`;
+
+export const isImportSource = (source: string): boolean => source.startsWith(IMPORT_PREFIX);
+
+/** Whether a topic is closed until its import from Kafka is finished. */
+export const isBeingImported = (
+  topic: { readonly restore?: TopicRestore | undefined } | undefined,
+): boolean => topic?.restore?.isRunning === true && isImportSource(topic.restore.source);
+
 export interface TopicRestoreRecord extends TopicRestore {
   readonly type: 'topic-restore';
   readonly topicId: TopicId;

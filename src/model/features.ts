@@ -136,6 +136,9 @@ export const LOG_CHECKSUMS_LEVEL = 8;
 /** From this level on, the metadata have what automatic repair needs. */
 export const REPAIR_LEVEL = 8;
 
+/** From this level on, all nodes can verify and finish an import from Kafka. */
+export const IMPORT_LEVEL = 8;
+
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;
 

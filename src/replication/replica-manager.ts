@@ -3,6 +3,7 @@ import type { Clock, Random, Timer, Timers } from '../env/ports.ts';
 import type { Log } from '../log/log.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
 import type { TopicLogConfig } from '../log/topic-config.ts';
+import { isBeingImported } from '../metadata/backups.ts';
 import { isSpared } from '../metadata/degraded-replicas.ts';
 import {
   activeStandby,
@@ -14,6 +15,7 @@ import {
   type MetadataImage,
   type PartitionImage,
   type TopicImage,
+  topicByName,
 } from '../metadata/image.ts';
 import { changedTopics } from '../metadata/image-delta.ts';
 import { lastUncleanEpoch } from '../metadata/recovery-gaps.ts';
@@ -283,6 +285,8 @@ export class ReplicaManager implements LookupState {
   /** Why a topic is out of service on this broker; undefined if it is not. */
   whyUnusable(topic: string): string | undefined {
     if (!this.#restoring.has(topic)) return this.#unusable.get(topic);
+    if (isBeingImported(topicByName(this.#image, topic)))
+      return `topic ${topic} is being imported from Kafka; "varve kafka import --finish" opens it`;
     return activeStandby(this.#image)
       ? `topic ${topic} is closed, as this cluster is a standby; ${STANDBY_ADVICE}`
       : `topic ${topic} is being restored from a backup; if that was interrupted, run "varve backup restore" again, or delete the topic`;

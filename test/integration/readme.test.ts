@@ -27,7 +27,8 @@ function installPackage(): void {
   mkdirSync(varve, { recursive: true });
   writeFileSync(`${folder.path}/package.json`, '{ "type": "module" }');
   writeFileSync(`${varve}/package.json`, '{ "type": "module", "exports": { "./*": "./*.js" } }');
-  symlinkSync(`${root}node_modules/valibot`, `${folder.path}/node_modules/valibot`);
+  for (const name of ['valibot', 'kafkajs'])
+    symlinkSync(`${root}node_modules/${name}`, `${folder.path}/node_modules/${name}`);
   for (const entry of ['client', 'testing'] as const) {
     writeFileSync(`${varve}/${entry}.js`, `export * from '${entryOf(entry)}';`);
     writeFileSync(`${varve}/${entry}.d.ts`, `export * from '${root}src/${entry}/main.ts';`);

@@ -48,6 +48,7 @@ export const layers: ReadonlyMap<string, Module> = new Map([
   ['console', moduleIn(7)],
   ['http', moduleIn(7)],
   ['server', moduleIn(8)],
+  ['kafka-import', moduleIn(8)],
   ['cli', moduleIn(9)],
   ['testing', moduleIn(9)],
 ]);
@@ -96,6 +97,7 @@ export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
   // certificates.
   ['rpc', ['node:module', 'node:net', 'node:stream', 'node:tls']],
   ['kafka', ['node:net', 'node:tls']],
+  ['kafka-import', ['node:net', 'node:tls']],
   // A clone bundles the page from its sources.
   ['console', ['node:fs/promises', 'node:module']],
   ['telemetry', ['node:module']],

@@ -27,6 +27,7 @@ export async function carryOut(deps: BackupDeps, facts: Facts, decision: Decisio
   for (const some of targets.length > 0 ? partsOf(targets) : [[]])
     await deps.cluster.callAny(backupMethods.finishRestore, {
       topicIds: some.map(({ topicId }) => topicId),
+      origins: [],
     });
 }
 

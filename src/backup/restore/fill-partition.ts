@@ -4,6 +4,7 @@ import { liveTopic, type TopicImage } from '../../metadata/image.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
 import type { RestoreBatchesResponse } from '../../rpc/generated/varve/v1/backup.ts';
+import type { Method } from '../../rpc/method.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
 import { findErasures } from '../erasures.ts';
@@ -32,7 +33,7 @@ export interface Target extends SelectedTopic {
 }
 
 /** Batches for one request. */
-interface Piece {
+export interface Piece {
   readonly batches: Uint8Array;
   readonly to: number;
   readonly unchecked: boolean;
@@ -49,7 +50,7 @@ export const chunksLeft = ({ histories, limits, present }: SelectedTopic, at: nu
 export const bytesLeft = (topic: SelectedTopic): number =>
   bytesOf(topic.limits.flatMap((_, at) => chunksLeft(topic, at)));
 
-type ClosedTopic = Pick<Target, 'name' | 'topicId'>;
+export type ClosedTopic = Pick<Target, 'name' | 'topicId'>;
 
 export async function logEndOf(
   cluster: Cluster,
@@ -89,9 +90,9 @@ export async function restorePartition(
 }
 
 /** Returns the log end once the broker can take more. It waits as long as the bucket is away. */
-async function appendPaced(
-  { cluster, skipsUploadWait }: FillDeps,
-  target: Target,
+export async function appendPaced(
+  { cluster, skipsUploadWait }: Pick<FillDeps, 'cluster' | 'skipsUploadWait'>,
+  target: ClosedTopic,
   partition: number,
   request: Omit<Piece, 'to'> & { readonly startOffset: number },
 ): Promise<number> {
@@ -110,20 +111,28 @@ async function appendPaced(
 
 function append(
   cluster: Cluster,
-  { name, topicId }: ClosedTopic,
+  topic: ClosedTopic,
   partition: number,
   request: Omit<Piece, 'to'> & { readonly startOffset: number },
 ): Promise<RestoreBatchesResponse> {
+  return callLeader(cluster, topic, partition, backupMethods.restoreBatches, request);
+}
+
+/** Calls the leader of a closed partition, also through a failover. */
+export function callLeader<Request, Response>(
+  cluster: Cluster,
+  { name, topicId }: ClosedTopic,
+  partition: number,
+  method: Method<Request, Response>,
+  request: Omit<Request, 'place'>,
+): Promise<Response> {
   return cluster.withImage(async (image) => {
     const topic = liveTopic(image, topicId);
     if (topic === undefined) throw new BackupError(`topic ${name} was deleted during its restore`);
-    const { leader } = topic.partitions[partition]!;
+    const leader = topic.partitions[partition]?.leader ?? null;
     if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);
     const place = { topicId, partition, leaderEpoch: -1 };
-    return await cluster.call(leader, backupMethods.restoreBatches, {
-      ...request,
-      place,
-    });
+    return await cluster.call(leader, method, { ...request, place } as Request);
   });
 }
 
@@ -171,7 +180,7 @@ async function* piecesFrom(
 }
 
 /** Copies only if the batches no longer follow each other in their file. */
-function joined(batches: readonly Uint8Array[]): Uint8Array {
+export function joined(batches: readonly Uint8Array[]): Uint8Array {
   const { buffer, byteOffset } = batches[0]!;
   let end = byteOffset;
   for (const batch of batches) {

@@ -103,7 +103,7 @@ export const gap = (from: number, to: number): Uint8Array =>
     leaderEpoch: NO_LEADER_EPOCH,
   });
 
-function gaps(from: number, to: number): BatchView[] {
+export function gaps(from: number, to: number): BatchView[] {
   const batches: BatchView[] = [];
   for (let at = from; at < to; at += GAP_OFFSETS)
     batches.push(new BatchView(gap(at, Math.min(to, at + GAP_OFFSETS)), 0));

@@ -1,3 +1,5 @@
+import { isImportSource } from '../../metadata/backups.ts';
+
 export interface RestoreOptions {
   /** Reads only this backup. */
   readonly backup?: string | undefined;
@@ -49,6 +51,7 @@ export const isFromBucket = (source: string): boolean => source.startsWith(BUCKE
 /** The flags of the command that goes on with such a restore. */
 export function flagsIn(source: string): string {
   if (isFromBucket(source)) return '"varve tier restore"';
+  if (isImportSource(source)) return '"varve kafka import"';
   const [id, , untilMs, ...flags] = source.split('/');
   return [
     ...(flags.includes('joined') ? [] : [`--backup ${id}`]),

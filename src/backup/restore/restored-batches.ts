@@ -23,7 +23,7 @@ import type { Limit } from './limits.ts';
  */
 export function restoredBatch(
   batch: BatchView,
-  limit: Limit,
+  limit: Pick<Limit, 'end' | 'leftOut'>,
   erasures: Erasures,
   idsFromMs: number,
 ): Uint8Array {

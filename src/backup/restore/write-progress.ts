@@ -61,7 +61,7 @@ async function commit(cluster: Cluster, request: ResetOffsetsRequest): Promise<v
   }
 }
 
-async function callCoordinator<Request extends { readonly groupId: string }, Response>(
+export async function callCoordinator<Request extends { readonly groupId: string }, Response>(
   { env, channels, signal }: Cluster,
   method: Method<Request, Response>,
   request: Request,

@@ -26,6 +26,7 @@ import {
   withoutGroup,
   withoutOffset,
 } from '../../group/offset-rules.ts';
+import { isBeingImported } from '../../metadata/backups.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
@@ -48,6 +49,8 @@ export interface CommitRequest extends MemberClaim {
    * always refused.
    */
   readonly isStrict?: boolean;
+  /** A restore or an import makes it. */
+  readonly isRestore?: boolean | undefined;
 }
 
 /** A member of a modern group that asks for offsets. A tool has no id and epoch -1. */
@@ -120,7 +123,7 @@ export class GroupOffsets {
     const { offsets } = request;
     const error =
       producer === undefined
-        ? this.#checkCommit(groupId, request)
+        ? this.#checkOutsideTransaction(groupId, request)
         : this.#checkInTransaction(groupId, request);
     if (error !== Errors.NONE) return offsets.map(() => error);
     const beganMs = this.#nowMs;
@@ -206,6 +209,19 @@ export class GroupOffsets {
     if (stored === undefined) return NO_MEMORY;
     const isLonger = metadata.length > Math.max(stored.metadata.length, FREE_METADATA);
     return isLonger ? Errors.OFFSET_METADATA_TOO_LARGE : undefined;
+  }
+
+  /**
+   * Topics move from Kafka in sets, so a group may have members for an earlier set. One that
+   * subscribes to a closed topic has already looked for its offsets, and would miss these.
+   */
+  #checkOutsideTransaction(groupId: string, request: CommitRequest): ProtocolError {
+    const error = this.#checkCommit(groupId, request);
+    if (error === Errors.NONE || !request.isRestore) return error;
+    const [image, isRead] = [this.#deps.image(), readsTopic(this.#runtime.latest, groupId)];
+    const isUnseen = ({ partition: { topic } }: OffsetToCommit): boolean =>
+      isBeingImported(topicByName(image, topic)) && !isRead(topic);
+    return request.offsets.every(isUnseen) ? Errors.NONE : error;
   }
 
   /**

@@ -357,6 +357,6 @@ function checkOpen(
   if (isClient && topicState(topicByName(image, topic)) === 'restoring')
     throw new ApiError(
       Errors.COORDINATOR_LOAD_IN_PROGRESS,
-      `topic ${topic} is closed, as this cluster is a standby or is restoring it; connect to the active cluster, or complete "varve backup restore"`,
+      `topic ${topic} is closed, as this cluster is a standby or is restoring it; connect to the active cluster, or complete "varve backup restore" or "varve kafka import"`,
     );
 }

@@ -44,10 +44,7 @@ export interface GroupUseCases {
     offsets: readonly OffsetToCommit[],
     scope?: 'owned' | 'any',
   ): Promise<readonly ProtocolError[]>;
-  commitOffsets(
-    groupId: string,
-    request: CommitRequest & { readonly isRestore?: boolean | undefined },
-  ): Promise<readonly ProtocolError[]>;
+  commitOffsets(groupId: string, request: CommitRequest): Promise<readonly ProtocolError[]>;
   readonly fetchOffsets: GroupCoordinator['offsets'];
   readonly fetchStableOffsets: GroupCoordinator['stableOffsets'];
   /** See `CopyOffsets.beginForKafka`. */

@@ -89,7 +89,7 @@ export interface TopicDescription {
   /** The setting `key.index`, if the topic has set it. */
   readonly keyIndex?: string | undefined;
   /**
-   * Set if the topic was restored from a backup. It has the records of each origin before those
+   * Set if the topic was restored from a backup, or imported from Kafka. It has the records of each origin before those
    * `ends`, by partition.
    */
   readonly restore?:

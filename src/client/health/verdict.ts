@@ -137,7 +137,7 @@ function* ofTopics({
     });
   if (restoring.length > 0 && (standby === undefined || standby.isPromoting))
     yield problem('restore-unfinished', {
-      cause: `no client can use ${nameList(restoring)} until "varve backup restore" has ended`,
+      cause: `no client can use ${nameList(restoring)} until "varve backup restore" or "varve kafka import" has ended`,
       nextStep: 'if it was interrupted, run it again',
     });
   for (const advice of historyAdvice(deleted.filter(({ isNameTaken }) => isNameTaken)))

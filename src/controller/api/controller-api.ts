@@ -520,8 +520,8 @@ export const operations: {
   finishRestore: {
     isRepeatable: always,
     isReadBack: true,
-    run: ({ controller }, { topicIds }) =>
-      controller.plan(false, (plan) => finishRestore(plan, topicIds)).then(() => ({})),
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan) => finishRestore(plan, request)).then(() => ({})),
   },
   changeStandby: {
     isRepeatable: always,

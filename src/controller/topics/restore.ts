@@ -17,6 +17,7 @@ import { type LeaderEpoch, leaderEpoch, type TopicId } from '../../model/ids.ts'
 import { errorOf, orThrow } from '../../model/refusal.ts';
 import type {
   BeginRestoreRequest,
+  FinishRestoreRequest,
   NoteBackupRequest,
   RestoreMetadataRequest,
 } from '../../rpc/generated/varve/v1/backup.ts';
@@ -75,11 +76,7 @@ export function closedTopicOf(request: BeginRestoreRequest): {
 } {
   if (request.leaderEpoch < 0 || request.leaderEpoch > MAX_ORIGINAL_EPOCH)
     throw invalid(`a topic with leader epoch ${request.leaderEpoch} cannot be restored`);
-  const origins = request.origins.map(({ topicId, ends }) => {
-    if (!/^[\w-]{22}$/.test(topicId) || ends.some((end) => end < 0))
-      throw invalid('an origin needs the id of a topic, and offsets from 0 on');
-    return { topicId: topicId as TopicId, ends };
-  });
+  const origins = request.origins.map(checkedOrigin);
   const configs = { ...request.configs };
   const cutover = parseCutover(configs[COPY_CUTOVER]);
   if (cutover !== undefined) {
@@ -90,6 +87,12 @@ export function closedTopicOf(request: BeginRestoreRequest): {
   // epochs.
   const firstEpoch = leaderEpoch((Math.floor(request.leaderEpoch / EPOCH_GAP) + 1) * EPOCH_GAP);
   return { configs, origins, firstEpoch };
+}
+
+function checkedOrigin({ topicId, ends }: BeginRestoreRequest['origins'][number]): TopicOrigin {
+  if (!/^[\w-]{22}$/.test(topicId) || ends.some((end) => end < 0))
+    throw invalid('an origin needs the id of a topic, and offsets from 0 on');
+  return { topicId: topicId as TopicId, ends };
 }
 
 /** Creates a topic and closes it to clients in one entry, so that nobody ever sees a part of it. */
@@ -116,16 +119,22 @@ export function createClosedTopic(
   return topicId;
 }
 
-export function finishRestore(plan: ChangePlan, topicIds: readonly string[]): void {
+export function finishRestore(
+  plan: ChangePlan,
+  { topicIds, origins: given }: FinishRestoreRequest,
+): void {
   // The topics of an interrupted promotion look like those of any restore.
   if (activeStandby(plan.image) !== undefined)
     throw invalid('this cluster is a standby, so only its promotion opens topics');
-  for (const topicId of topicIds as readonly TopicId[]) {
+  for (const [at, topicId] of (topicIds as readonly TopicId[]).entries()) {
     const restore = plan.image.topics.get(topicId)?.restore;
     if (restore === undefined)
       throw invalid(`no restore has made a topic of id ${topicId.slice(0, 22)}, or it is deleted`);
+    const origins = given[at] ? [checkedOrigin(given[at])] : restore.origins;
     if (restore.isRunning)
-      orThrow(plan.add([{ type: 'topic-restore', topicId, ...restore, isRunning: false }]));
+      orThrow(
+        plan.add([{ type: 'topic-restore', topicId, ...restore, origins, isRunning: false }]),
+      );
   }
   raiseRestoreEpoch(plan);
 }

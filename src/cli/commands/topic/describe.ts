@@ -154,7 +154,7 @@ function topicText({ topic, waitOf, entries, sizes, heldBy }: Described): string
   return [
     `${topic.name} (${topic.topicId})\n`,
     topic.restore?.isRunning
-      ? 'it is being restored from a backup, and serves no client yet\n'
+      ? 'it is being restored from a backup or imported from Kafka, and serves no client yet\n'
       : '',
     heldBy
       ? `retention waits for the unfinished jobs of queue ${heldBy.join(', ')}; the setting retention.ignored.queues lifts that\n`

@@ -45,7 +45,7 @@ export async function startMirrorMaker(
 
 /** The file that the manual gives for a move. */
 function propertiesOfManual({ kafka, varve }: Prepared): string[] {
-  const block = example('src/manual/operating/move-from-kafka.md', 'Move from Kafka');
+  const block = example('src/manual/operating/mirror-maker.md', 'Move with MirrorMaker');
   return block.replace('kafka-1:9092', kafka).replace('varve-1:9092', varve).split('\n');
 }
 

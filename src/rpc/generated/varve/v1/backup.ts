@@ -168,6 +168,7 @@ export interface RestoreMetadataResponse {
 
 export interface FinishRestoreRequest {
   readonly topicIds: readonly string[];
+  readonly origins: readonly TopicOrigin[];
 }
 
 export interface FinishRestoreResponse {

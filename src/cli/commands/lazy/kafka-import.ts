@@ -1,0 +1,198 @@
+import { createInterface } from 'node:readline';
+import { Cluster } from '../../../backup/cluster.ts';
+import { Transfer } from '../../../backup/transfer.ts';
+import { formatYaml } from '../../../config/yaml-value.ts';
+import { abandon, findStrays } from '../../../kafka-import/afterwards.ts';
+import type { ImportDeps } from '../../../kafka-import/copier.ts';
+import { Import, type Imported, type ImportState } from '../../../kafka-import/import.ts';
+import { makePlan, type Plan } from '../../../kafka-import/plan/plan.ts';
+import { readRights } from '../../../kafka-import/plan/rights.ts';
+import { readProperties } from '../../../kafka-import/properties/read-properties.ts';
+import { Kafka } from '../../../kafka-import/source/kafka.ts';
+import { partitionName } from '../../../model/ids.ts';
+import { nameList } from '../../../model/name-list.ts';
+import { printable } from '../../../model/printable.ts';
+import { counted } from '../../../model/quantities.ts';
+import type { KeyValues } from '../../arguments/option-values.ts';
+import { withClient } from '../../cluster/connection.ts';
+import { type AdminOptions, type CommandResult, printResult } from '../../cluster/with-admin.ts';
+import type { CommandContext } from '../../command-context.ts';
+import { CommandError, ExitCode } from '../../exit-code.ts';
+import { formatBytes, formatCount, Progress } from '../../output/progress.ts';
+import { disksText, importPlanText } from './import-plan-text.ts';
+
+export interface SourceOptions {
+  readonly from?: string;
+  readonly bootstrapServer?: string;
+}
+
+export interface Options extends SourceOptions, AdminOptions {
+  readonly all?: boolean;
+  readonly dryRun?: boolean;
+  readonly finish?: boolean;
+  readonly yes?: boolean;
+  readonly abandon?: boolean;
+  readonly config?: KeyValues;
+  readonly replicationFactor?: number;
+  readonly skipGroup?: readonly string[];
+  readonly rate?: number;
+  readonly force?: boolean;
+}
+
+const QUESTION =
+  'the copy is verified. Stop the producers and consumers of these topics, and deny Write on them in Kafka. Then enter "yes"';
+
+/** `varve kafka import` */
+export async function importTopics(
+  names: readonly string[],
+  options: Options,
+  context: CommandContext,
+): Promise<void> {
+  if (names.length > 0 === Boolean(options.all))
+    throw new CommandError(ExitCode.usage, 'name the topics, or give --all');
+  if (options.yes && !options.finish)
+    throw new CommandError(ExitCode.usage, '--yes needs --finish');
+  const topics = options.all ? undefined : names;
+  const { env } = context;
+  const warn = (text: string): void => say(context, `warning: ${text}`);
+  // Work in the background must end with the command, also after a failure.
+  const ended = new AbortController();
+  const signal = AbortSignal.any([context.signal, ended.signal]);
+  const run = async (cluster: Cluster): Promise<CommandResult> => {
+    if (options.abandon) {
+      const deleted = await abandon(cluster, topics);
+      const text =
+        deleted.length > 0 ? `deleted the copies of ${nameList(deleted)}` : 'there is no such copy';
+      return { json: { deleted }, text: `${text}\n` };
+    }
+    using kafka = await connectToKafka(options, context, signal);
+    const deps = { cluster, kafka, transfer: new Transfer(env, options.rate), warn };
+    return await move(deps, topics, options, context);
+  };
+  await withClient(context, options, async (client) => {
+    try {
+      await printResult(context, options, await run(new Cluster(client, env, signal, warn)));
+    } catch (error) {
+      context.signal.throwIfAborted();
+      throw error;
+    } finally {
+      ended.abort();
+    }
+  });
+}
+
+async function move(
+  deps: ImportDeps,
+  topics: readonly string[] | undefined,
+  options: Options,
+  context: CommandContext,
+): Promise<CommandResult> {
+  const { cluster, kafka } = deps;
+  const { config: configs = {}, replicationFactor, skipGroup: skippedGroups = [] } = options;
+  const wanted = { topics, configs, replicationFactor, skippedGroups };
+  const plan = await makePlan(cluster, kafka, wanted);
+  await checkOpenTopics(deps, plan);
+  if (plan.topics.length === 0)
+    return {
+      json: { plan },
+      text: `${nameList(plan.openTopics)}: imported already, and Kafka has got no record since\n`,
+    };
+  if (!options.json) await context.output.write(importPlanText(plan));
+  if (options.dryRun)
+    return { json: { plan }, text: 'this was a dry run, and nothing is changed\n' };
+  const { disks } = plan;
+  if (disks && disks.neededBytes > disks.roomBytes && !options.force)
+    throw new CommandError(
+      ExitCode.refused,
+      `the disks are ${disksText(disks)}; add nodes, or give --force`,
+    );
+  const running = await Import.begin(deps, plan, wanted, (text) => say(context, text));
+  const show = (): Progress =>
+    new Progress(context.env, context.errors, () => stateText(running.state), { isLogged: true });
+  let progress = show();
+  const confirm = async (): Promise<void> => {
+    // The line of progress would overwrite what the operator types.
+    progress.stop();
+    await askForYes(context, kafka.signal);
+    progress = show();
+  };
+  try {
+    if (!options.finish) return await running.follow();
+    const imported = await running.finish(options.yes ? async () => {} : confirm);
+    return { json: { plan, ...imported }, text: importedText(imported) };
+  } finally {
+    progress.stop();
+  }
+}
+
+async function checkOpenTopics({ cluster, kafka, warn }: ImportDeps, plan: Plan): Promise<void> {
+  const strays = await findStrays(cluster, kafka, plan.openTopics);
+  for (const { from, to, ...place } of strays)
+    warn(
+      `Kafka has got offsets ${from} to ${to - 1} of ${partitionName(place)} after the cut-over`,
+    );
+  if (strays.length > 0 && plan.topics.length === 0)
+    throw new CommandError(
+      ExitCode.failure,
+      'Varve lacks these records; stop their producer, and send them to Varve',
+    );
+}
+
+async function askForYes(context: CommandContext, signal: AbortSignal): Promise<void> {
+  say(context, QUESTION);
+  try {
+    for await (const line of createInterface({ input: context.input, signal })) {
+      if (line.trim().toLowerCase() === 'yes') return;
+      say(context, 'enter "yes", or stop the command');
+    }
+  } finally {
+    context.input.destroy();
+  }
+  throw new CommandError(
+    ExitCode.usage,
+    'the input has ended without "yes", so the topics stay closed; if their clients are stopped, add --yes',
+  );
+}
+
+const stateText = ({ readBytes, lag, unverified }: ImportState): string =>
+  `read ${formatBytes(readBytes)} from Kafka; lag ${formatCount(lag)}${unverified > 0 ? `; ${formatCount(unverified)} offsets to verify` : ''}`;
+
+const importedText = ({ topics, groups }: Imported): string =>
+  [
+    ...topics.map(({ name, ends }) => `${name} is open; its partitions end at ${ends.join(', ')}`),
+    `${counted(groups.length, 'group')} with offsets${groups.length > 0 ? `: ${groups.join(', ')}` : ''}`,
+    'start the clients with the address of Varve',
+  ]
+    .map((line) => `${printable(line)}\n`)
+    .join('');
+
+/** `varve kafka acls` */
+export async function printAcls(options: SourceOptions, context: CommandContext): Promise<void> {
+  using kafka = await connectToKafka(options, context, context.signal);
+  const rights = await readRights(kafka);
+  if (rights === undefined)
+    throw new CommandError(
+      ExitCode.refused,
+      'Kafka lists its ACLs only for a user with Describe on the cluster',
+    );
+  for (const acl of rights.leftOut) say(context, `warning: a file cannot declare ${acl}`);
+  await context.output.write(formatYaml({ acls: rights.grants }));
+}
+
+async function connectToKafka(
+  { from, bootstrapServer }: SourceOptions,
+  context: CommandContext,
+  signal: AbortSignal,
+): Promise<Kafka> {
+  const { env, variables } = context;
+  const access = await readProperties(from, bootstrapServer, {
+    readFile: (path) => env.files.readFile(path),
+    variables,
+    warn: (text) => say(context, `warning: ${text}`),
+  });
+  return new Kafka(access, env, signal);
+}
+
+function say({ errors }: CommandContext, text: string): void {
+  errors.tell(`${errors.isTerminal ? '\r\u001b[K' : ''}${printable(text)}\n`);
+}

@@ -1,0 +1,212 @@
+import { isPassing, StaleError } from '../../backup/cluster.ts';
+import { BackupError } from '../../backup/errors.ts';
+import type { Transfer } from '../../backup/transfer.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import { delay } from '../../env/abortable.ts';
+import { forEachLimited } from '../../env/concurrency.ts';
+import { idBytes, idText } from '../../kafka/topics.ts';
+import { partitionName, type TopicId } from '../../model/ids.ts';
+import { BatchView, batchSizeAt, UnsupportedMagicError } from '../../records/batch-view.ts';
+import type { Ask, FetchedPartition } from './calls.ts';
+import { check } from './errors.ts';
+import type { Kafka, KafkaPartition } from './kafka.ts';
+
+/** For the fetches of all leaders together, which bounds the memory. */
+const ALL_BYTES = 32 * 1024 * 1024;
+const FETCH_BYTES = 8 * 1024 * 1024;
+const PARTITION_BYTES = 4 * 1024 * 1024;
+const PARTITIONS_AT_A_TIME = 16;
+const MAX_THROTTLE_MS = 30_000;
+const [EARLIEST, LATEST] = [-2, -1];
+const [READ_UNCOMMITTED, READ_COMMITTED] = [0, 1];
+
+export interface Span {
+  readonly start: number;
+  /** The last stable offset. */
+  readonly stable: number;
+  /** The high watermark. */
+  readonly end: number;
+}
+
+/** Whole batches with valid checksums, and the aborted transactions among them. */
+export interface Fetched {
+  readonly batches: readonly BatchView[];
+  readonly aborted: NonNullable<FetchedPartition['abortedTransactions']>;
+}
+
+/** Takes the decided records of a partition, until its `offset` has reached `to`. */
+export interface Reader {
+  readonly place: KafkaPartition;
+  readonly offset: number;
+  readonly to: number;
+  /** The leader epoch of the batch before `offset`, or -1. */
+  readonly lastEpoch: number;
+  take(fetched: Fetched): Promise<void>;
+}
+
+/** A failure that may pass waits for the other items, so that one partition holds up no other. */
+export async function forAll<T>(
+  items: Iterable<T>,
+  limit: number,
+  work: (item: T) => Promise<void>,
+): Promise<void> {
+  const errors: unknown[] = [];
+  const isFinal = (error: unknown): boolean => !isPassing(error);
+  await forEachLimited(items, limit, async (item) => {
+    if (!errors.some(isFinal)) await work(item).catch((error) => errors.push(error));
+  });
+  if (errors.length > 0) throw errors.find(isFinal) ?? errors[0];
+}
+
+/** Runs `work` for the items of each leader. */
+export const atLeaders = <T extends { readonly place: KafkaPartition }>(
+  kafka: Kafka,
+  items: readonly T[],
+  work: (ask: Ask, led: T[]) => Promise<void>,
+): Promise<void> =>
+  forAll(
+    Map.groupBy(items, ({ place }) => place.leaderId),
+    kafka.brokerIds.length + 1,
+    async ([leaderId, led]) => {
+      if (leaderId < 0)
+        throw new StaleError(`${partitionName(led[0]!.place)} has no leader in Kafka`);
+      await work(kafka.at(leaderId), led);
+    },
+  );
+
+/** Of partitions with one leader, in their order. */
+export async function listSpans(ask: Ask, places: readonly KafkaPartition[]): Promise<Span[]> {
+  const list = async (timestamp: number, isolationLevel: number): Promise<number[]> => {
+    const topics = [...Map.groupBy(places, ({ topic }) => topic)].map(([name, some]) => ({
+      name,
+      partitions: some.map(({ partition: partitionIndex, leaderEpoch: currentLeaderEpoch }) => ({
+        partitionIndex,
+        currentLeaderEpoch,
+        timestamp,
+      })),
+    }));
+    const response = await ask('listOffsets', { replicaId: -1, isolationLevel, topics });
+    const byName = new Map(
+      response.topics.flatMap(({ name, partitions }) =>
+        partitions.map((each) => [
+          partitionName({ topic: name, partition: each.partitionIndex }),
+          each,
+        ]),
+      ),
+    );
+    return places.map(partitionName).map((name) => {
+      const found = byName.get(name);
+      if (found !== undefined) check(found, `tell the offsets of ${name}`);
+      if (found !== undefined && found.offset >= 0) return found.offset;
+      throw new StaleError(`Kafka does not tell the offsets of ${name}`);
+    });
+  };
+  // In this order, as each of them only rises.
+  const starts = await list(EARLIEST, READ_UNCOMMITTED);
+  const stables = await list(LATEST, READ_COMMITTED);
+  const ends = await list(LATEST, READ_UNCOMMITTED);
+  return starts.map((start, at) => ({ start, stable: stables[at]!, end: ends[at]! }));
+}
+
+/** Feeds the readers of one leader, with one fetch at a time for all of them. */
+export async function read(
+  { env, signal, brokerIds }: Kafka,
+  ask: Ask,
+  readers: readonly Reader[],
+  transfer: Transfer,
+): Promise<void> {
+  const maxBytes = Math.ceil(
+    Math.min(FETCH_BYTES, Math.min(ALL_BYTES, transfer.bytesPerSecond) / brokerIds.length),
+  );
+  const keyOf = (topicId: string, partition: number): string => `${topicId} ${partition}`;
+  // Kafka fills a response in the order of the request, so a reader that was served goes last.
+  const waiting = new Map(
+    readers
+      .filter(({ offset, to }) => offset < to)
+      .map((each) => [keyOf(each.place.topicId, each.place.partition), each]),
+  );
+  while (waiting.size > 0) {
+    const response = await ask('fetch', {
+      maxBytes,
+      isolationLevel: READ_COMMITTED,
+      topics: [...waiting.values()].map(positionOf),
+    });
+    check(response, 'send records');
+    const results = response.responses.flatMap(({ topicId, partitions }) =>
+      partitions.map((each) => [keyOf(idText(topicId), each.partitionIndex), each] as const),
+    );
+    let [bytes, hasMoved] = [0, false];
+    await forAll(new Map(results), PARTITIONS_AT_A_TIME, async ([key, result]) => {
+      const reader = waiting.get(key);
+      if (reader === undefined || !(await serve(reader, result))) return;
+      [bytes, hasMoved] = [bytes + result.records![0]!.length, true];
+      waiting.delete(key);
+      if (reader.offset < reader.to) waiting.set(key, reader);
+    });
+    await transfer.moved(bytes, signal);
+    if (response.throttleTimeMs > 0)
+      await delay(Math.min(response.throttleTimeMs, MAX_THROTTLE_MS), env.timers, signal);
+    else if (!hasMoved) {
+      const { place, offset } = waiting.values().next().value!;
+      throw new StaleError(`Kafka sends no records of ${partitionName(place)} at offset ${offset}`);
+    }
+  }
+}
+
+const positionOf = ({ place, offset, lastEpoch }: Reader): object => ({
+  topicId: idBytes(place.topicId as TopicId),
+  partitions: [
+    {
+      partition: place.partition,
+      currentLeaderEpoch: place.leaderEpoch,
+      fetchOffset: offset,
+      lastFetchedEpoch: lastEpoch,
+      partitionMaxBytes: PARTITION_BYTES,
+    },
+  ],
+});
+
+/** False if the result has nothing new. */
+async function serve(reader: Reader, result: FetchedPartition): Promise<boolean> {
+  const { place, offset } = reader;
+  const name = partitionName(place);
+  check(result, `read ${name}`);
+  if (result.divergingEpoch !== null)
+    throw copyAnew(
+      place.topic,
+      `after an unclean election, Kafka has other records in ${name} from offset ${result.divergingEpoch.endOffset} on`,
+    );
+  try {
+    const batches = wholeBatches(result.records?.[0]).filter((each) => each.nextOffset > offset);
+    if (batches.length > 0)
+      await reader.take({ batches, aborted: result.abortedTransactions ?? [] });
+    return batches.length > 0;
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error;
+    throw new BackupError(
+      error instanceof UnsupportedMagicError
+        ? `${name} has records in the format from before Kafka 0.11, at or after offset ${offset}; delete them in Kafka, or move this topic with MirrorMaker`
+        : `${name} is damaged in Kafka at or after offset ${offset}: ${error.message}; let another replica lead it`,
+    );
+  }
+}
+
+/** Kafka cuts the last batch where the response is full. */
+function wholeBatches(bytes: Uint8Array = new Uint8Array(0)): BatchView[] {
+  const batches: BatchView[] = [];
+  for (let at = 0; ; at += batches.at(-1)!.sizeInBytes) {
+    const size = batchSizeAt(bytes, at);
+    if (size < 0 || at + size > bytes.length) return batches;
+    const batch = new BatchView(bytes, at);
+    if (!batch.isCrcValid()) throw new CorruptError('a batch has a wrong checksum');
+    if (batch.baseOffset < (batches.at(-1)?.nextOffset ?? 0))
+      throw new CorruptError('the offsets of two batches overlap');
+    batches.push(batch);
+  }
+}
+
+/** For a copy that no further fetch can make right. */
+export const copyAnew = (topic: string, cause: string): BackupError =>
+  new BackupError(
+    `${cause}, so no topic is opened. Run "varve kafka import ${topic} --abandon", and then this command again`,
+  );

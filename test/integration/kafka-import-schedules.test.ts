@@ -1,0 +1,357 @@
+import { expect, test } from 'vitest';
+import { crc32c } from '../../src/codec/crc32c.ts';
+import { Errors } from '../../src/model/errors.ts';
+import { splitBatches } from '../../src/records/validate-batch.ts';
+import { COMPACTED, eventually, fetched, importWorld, recordsOf } from '../support/import-world.ts';
+
+// Orders of events that could give a wrong copy.
+
+const place = { topic: 't', partition: 0 };
+const keysOf = async (client) => (await recordsOf(client)).map(({ key }) => key);
+
+async function expectRefusal(world, text, ended = world.run('t --finish --yes')) {
+  expect(await ended).toMatchObject({ code: 1, stderr: expect.stringContaining(text) });
+  expect(await world.isClosed()).toBe(true);
+}
+
+/** Changes each batch that Kafka sends, and gives it a right checksum. */
+const changing = (change) => (response) => {
+  for (const batch of fetched(response).flatMap(({ records }) => splitBatches(records[0]))) {
+    change(batch);
+    Buffer.from(batch.source.buffer).writeUInt32BE(
+      crc32c(batch.bytes.subarray(21)),
+      batch.bytes.byteOffset + 17,
+    );
+  }
+};
+
+/** Holds the responses of an API from the moment that `isDue`, until the result is called. */
+function hold(world, name, isDue = () => true) {
+  const [reached, released] = [Promise.withResolvers(), Promise.withResolvers()];
+  world.proxy.edits[name] = async () => {
+    if (!isDue()) return;
+    delete world.proxy.edits[name];
+    reached.resolve(released.resolve);
+    await released.promise;
+  };
+  return reached.promise;
+}
+
+async function deleteAndCompact(world) {
+  await world.send('gone');
+  await eventually(async () => {
+    await world.send('filler=1');
+    return await keysOf(world.kafka);
+  }).not.toContain('gone');
+}
+
+const forgetful = { t: { partitionCount: 1, configs: { ...COMPACTED, 'delete.retention.ms': 1 } } };
+
+test.each([
+  ['value', (batch) => batch.bytes.fill(57, batch.sizeInBytes - 2, batch.sizeInBytes - 1)],
+  ['time', (batch) => (batch.bytes[34] ^= 1)],
+])('a planted %s fails the verification', async (_, change) => {
+  const world = await importWorld();
+  await world.send('a=1', 'b=2', 'c=3');
+  world.proxy.edits.Fetch = changing((batch) => batch.baseOffset === 1 && change(batch));
+  await world.copy();
+  delete world.proxy.edits.Fetch;
+  await expectRefusal(world, 'the verification of t-0 fails at offset 1: the records differ');
+  await world.run('t --abandon');
+  await world.finish();
+  await world.expectEqual();
+});
+
+test('an aborted record in the copy fails the verification', async () => {
+  const world = await importWorld({
+    t: { partitionCount: 1, configs: { 'cleanup.policy': 'compact' } },
+  });
+  await world.send('a=1');
+  const aborting = async (tx) => {
+    await tx.send({ ...place, key: 'a', value: null });
+    throw new Error('abort');
+  };
+  await expect(
+    world.kafka.producer({ transactionalId: 'p' }).transaction(aborting),
+  ).rejects.toThrow('abort');
+  await eventually(
+    async () => (await world.kafka.admin().listOpenTransactions()).transactions,
+  ).toEqual([]);
+  world.proxy.edits.Fetch = (response) => {
+    for (const each of fetched(response)) each.abortedTransactions = [];
+  };
+  await world.copy();
+  delete world.proxy.edits.Fetch;
+  await expectRefusal(world, 'offset 1: Varve has a record where Kafka has no committed one');
+});
+
+test('compaction on both sides is no difference', async () => {
+  const world = await importWorld({ t: { partitionCount: 1, configs: COMPACTED } });
+  const run = world.start('t --finish');
+  for (let round = 0; round < 40; round++)
+    await world.send(`k${round % 3}=${round}`, `k${round % 7}`, `only${round}=1`);
+  run.input.write('yes\n');
+  expect(await run.ended).toMatchObject({ code: 0 });
+  const stateOf = async (client) =>
+    new Map(
+      [...new Map((await recordsOf(client)).map((each) => [each.key, each]))].filter(
+        ([, { value }]) => value,
+      ),
+    );
+  expect(await stateOf(world.client)).toEqual(await stateOf(world.kafka));
+});
+
+test('a tombstone that Kafka removes between two runs fails the verification', async () => {
+  const world = await importWorld(forgetful);
+  await world.send('gone=1');
+  await world.copy();
+  await deleteAndCompact(world);
+  await expectRefusal(world, 'offset 0: only one side has this record');
+});
+
+test('a tombstone that Kafka removes while a run hangs voids its verification', async () => {
+  const world = await importWorld(forgetful);
+  await world.send('gone=1');
+  const run = world.start('t --finish');
+  await run.says('enter "yes"');
+  const release = await hold(world, 'Metadata');
+  await deleteAndCompact(world);
+  release();
+  run.input.write('yes\n');
+  await expectRefusal(world, 'offset 0: only one side has this record', run.ended);
+});
+
+test('a group that runs on Varve for an earlier set gets the offsets of the next', async () => {
+  const world = await importWorld({ t: { partitionCount: 1 }, earlier: { partitionCount: 1 } });
+  await world.send('a=1', 'b=2');
+  await world.kafka.admin().resetGroupOffsets('g', [{ ...place, to: { offset: 1 } }]);
+  await world.finish('earlier');
+  await world.copy();
+  const member = (topic) => {
+    const consumer = world.client.consumer({ group: 'g', topics: [topic], key: 'string' });
+    return { consumer, first: new Promise((resolve) => consumer.run(resolve).catch(() => {})) };
+  };
+  member('earlier');
+  // It has looked for its offsets before they were there.
+  const early = member('t');
+  await eventually(
+    async () =>
+      (
+        await world.client
+          .admin()
+          .describeGroup('g')
+          .catch(() => {})
+      )?.members.length,
+  ).toBe(2);
+  const run = world.start('t --finish --yes');
+  await run.says('members of group g already subscribe to these topics in Varve');
+  await early.consumer.close();
+  expect(await run.ended).toMatchObject({ code: 0 });
+  expect(await member('t').first).toMatchObject({ key: 'b' });
+});
+
+test('a running copy stops when an unclean election has reused offsets', async () => {
+  const world = await importWorld();
+  await world.send('a=1');
+  const run = world.start('t');
+  await run.says('has caught up');
+  world.proxy.edits.Fetch = (response, { topics }) => {
+    if (topics[0].partitions[0].lastFetchedEpoch >= 0)
+      fetched(response)[0].divergingEpoch = { epoch: 0, endOffset: 0 };
+  };
+  await world.send('b=2');
+  await expectRefusal(
+    world,
+    'unclean election, Kafka has other records in t-0 from offset 0',
+    run.ended,
+  );
+});
+
+test('a copy that is longer than Kafka is not opened', async () => {
+  const world = await importWorld();
+  await world.send('a=1', 'b=2');
+  await world.copy();
+  world.proxy.edits.ListOffsets = ({
+    topics: [
+      {
+        partitions: [only],
+      },
+    ],
+  }) => {
+    only.offset = Math.min(only.offset, 1);
+  };
+  await expectRefusal(world, 't-0 ends at offset 1 in Kafka, and its copy at 2');
+});
+
+test('a copy that ends inside a batch of Kafka stops', async () => {
+  const world = await importWorld();
+  await world.send('a=1');
+  await world.copy();
+  await world.kafka.producer().sendBatch(['b', 'c'].map((value) => ({ ...place, value })));
+  world.proxy.edits.Fetch = changing((batch) => batch.assignOffset(0, 0));
+  await expectRefusal(world, 'ends at offset 1, inside a batch of Kafka');
+});
+
+test('a later run names the records of a forgotten producer', async () => {
+  const world = await importWorld();
+  await world.send('a=1');
+  await world.finish();
+  await world.client.producer().send({ ...place, value: 'in Varve' });
+  expect(await world.run('t')).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('no record since'),
+  });
+  await world.send('b=2', 'c=3');
+  expect(await world.run('t')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('offsets 1 to 2 of t-0 after the cut-over'),
+  });
+});
+
+test('retention that overtakes the copy moves its start, with a warning', async () => {
+  const world = await importWorld();
+  await world.send('a=1');
+  await world.copy();
+  await world.send('b=2', 'c=3', 'd=4');
+  // Between the listing of the offsets and the fetch.
+  world.proxy.edits.ListOffsets = (_, { isolationLevel }) =>
+    isolationLevel === 1 && world.kafka.admin().deleteRecords([{ ...place, beforeOffset: 3 }]);
+  expect((await world.finish()).stderr).toContain('deleted records of t before they were copied');
+  expect(await world.expectEqual()).toMatchObject([{ offset: 3 }]);
+});
+
+test('a topic that is created again in Kafka stops the run, and the next', async () => {
+  const world = await importWorld();
+  await world.send('a=1');
+  const run = world.start('t');
+  await run.says('has caught up');
+  await world.kafka.admin().deleteTopic('t');
+  await world.kafka.admin().createTopic({ name: 't', partitionCount: 1 });
+  await expectRefusal(world, 'topic t was created again in Kafka', run.ended);
+  expect(await world.run('t')).toMatchObject({
+    code: 6,
+    stderr: expect.stringContaining('--abandon'),
+  });
+});
+
+test('two runs at once copy each record once', async () => {
+  const world = await importWorld();
+  await world.copy();
+  const other = world.start('t');
+  const run = world.start('t --finish');
+  for (let count = 0; count < 60; count++) {
+    await world.send(`k=${count}`);
+    if (count % 10 === 0) await hold(world, 'Fetch').then((release) => setTimeout(release, 300));
+  }
+  run.input.write('yes\n');
+  expect(await run.ended).toMatchObject({ code: 0 });
+  expect(await world.expectEqual()).toHaveLength(60);
+  await world.send('late=1');
+  expect((await other.ended).code).not.toBe(0);
+  expect(await keysOf(world.client)).not.toContain('late');
+});
+
+test('a finish that wakes after another has completed rewinds no group', async () => {
+  const world = await importWorld();
+  await world.send('a=1', 'b=2');
+  const reset = (client, to) =>
+    client.admin().resetGroupOffsets('g', [{ ...place, to: { offset: to } }]);
+  await reset(world.kafka, 1);
+  let reads = 0;
+  const held = hold(world, 'OffsetFetch', () => ++reads === 2);
+  const hung = world.start('t --finish --yes');
+  const release = await held;
+  await world.finish();
+  await reset(world.client, 2);
+  release();
+  expect(await hung.ended).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('another command has opened topic t'),
+  });
+  expect((await world.client.admin().describeGroup('g')).partitions).toMatchObject([{ offset: 2 }]);
+});
+
+test('a finish goes on when the import of other topics ends beside it', async () => {
+  const world = await importWorld({ t: { partitionCount: 1 }, u: {} });
+  await world.kafka.admin().resetGroupOffsets('g', [{ ...place, to: { offset: 0 } }]);
+  let reads = 0;
+  const held = hold(world, 'OffsetFetch', () => ++reads === 2);
+  const run = world.start('t --finish --yes');
+  const release = await held;
+  await world.finish('u');
+  release();
+  expect(await run.ended).toMatchObject({ code: 0 });
+});
+
+test('an open transaction is named, and no shorter copy is opened', async () => {
+  const world = await importWorld();
+  const [sent, end] = [Promise.withResolvers(), Promise.withResolvers()];
+  void world.kafka.producer({ transactionalId: 'p' }).transaction(async (tx) => {
+    sent.resolve(await tx.send({ ...place, key: 'late', value: '1' }));
+    await end.promise;
+  });
+  await sent.promise;
+  const run = world.start('t --finish --yes');
+  await run.says('a transaction is open in Kafka in t-0');
+  end.resolve();
+  expect(await run.ended).toMatchObject({ code: 0 });
+  expect(await keysOf(world.client)).toEqual(['late']);
+});
+
+test('an offset beyond the end is refused, unless its group is skipped', async () => {
+  const world = await importWorld();
+  await world.kafka.admin().resetGroupOffsets('g', [{ ...place, to: { offset: 0 } }]);
+  world.proxy.edits.OffsetFetch = ({ groups }) => {
+    groups[0].topics[0].partitions[0].committedOffset = 7;
+  };
+  await expectRefusal(world, 'group g has offset 7 in t-0, which ends at 0');
+  await world.finish('t --skip-group g');
+  expect((await world.client.admin().listGroups()).groups).toEqual([]);
+});
+
+test.each([
+  [
+    'ListGroups',
+    (response) =>
+      Object.assign(response, { groups: [], errorCode: Errors.COORDINATOR_LOAD_IN_PROGRESS.code }),
+  ],
+  [
+    'OffsetFetch',
+    ({ groups }) =>
+      Object.assign(groups[0].topics[0].partitions[0], {
+        committedOffset: -1,
+        errorCode: Errors.UNSTABLE_OFFSET_COMMIT.code,
+      }),
+  ],
+  [
+    'Metadata',
+    ({ topics: [{ name, partitions }] }, world) => {
+      if (name !== '__consumer_offsets') return;
+      partitions[0].leaderId = -1;
+      world.proxy.edits.ListGroups = (response) => Object.assign(response, { groups: [] });
+    },
+  ],
+])('an incomplete response to %s loses no group', async (name, spoil) => {
+  const world = await importWorld();
+  await world.kafka.admin().resetGroupOffsets('g', [{ ...place, to: { offset: 0 } }]);
+  const run = world.start('t --finish');
+  await run.says('enter "yes"');
+  world.proxy.edits[name] = (response) => spoil(response, world);
+  run.input.write('yes\n');
+  await run.says('the import keeps trying');
+  for (const key of Object.keys(world.proxy.edits)) delete world.proxy.edits[key];
+  expect(await run.ended).toMatchObject({ code: 0 });
+  expect((await world.client.admin().describeGroup('g')).partitions).toMatchObject([{ offset: 0 }]);
+});
+
+test.each([
+  [16, 1, 'the format from before Kafka 0.11'],
+  [65, 0xff, 'is damaged in Kafka at or after offset 0: a batch has a wrong checksum'],
+])('byte %i of a batch as %i is refused by name', async (at, byte, text) => {
+  const world = await importWorld();
+  await world.send('a=1');
+  world.proxy.edits.Fetch = (response) => {
+    fetched(response)[0].records[0][at] = byte;
+  };
+  await expectRefusal(world, text);
+});

@@ -266,7 +266,7 @@ describe('a node that stays away', () => {
     const model = await withLostReplacement();
     await model.addVoter(4);
     await model.settle();
-    expect(model.voters).toEqual([1, 2, 4]);
+    expect([model.voters, causes(model)]).toEqual([[1, 2, 4], []]);
   });
 
   test('keeps its vote for the operator who has added a voter in its place', async () => {

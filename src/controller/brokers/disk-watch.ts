@@ -105,9 +105,16 @@ export class DiskWatch {
     for (const [rank, [nodeId, report]] of sorted.entries()) {
       const others = sorted[rank <= middle ? middle + 1 : middle]?.[1] ?? report;
       const flag = degradedBrokers.get(nodeId) ?? null;
-      const found = this.#judge(nodeId, flag, report, { ...others, hasSpace: hasAnySpace });
-      if (found === undefined || found.cause === flag) continue;
       const known = before.get(nodeId);
+      // Between the refusals of a throttled copy, a disk seems to have space for a moment.
+      const isFull = report.isFull || (known?.cause === 'full-disk' && !report.hasSpace);
+      const found = this.#judge(
+        nodeId,
+        flag,
+        { ...report, isFull },
+        { ...others, hasSpace: hasAnySpace },
+      );
+      if (found === undefined || found.cause === flag) continue;
       const sinceMs = known?.cause === found.cause ? known.sinceMs : nowMs;
       this.#pending.set(nodeId, { ...found, sinceMs });
     }

@@ -49,6 +49,13 @@ test.each<[Disk[], object]>([
   expect(watched().after(30, ...disks)).toEqual(flags);
 });
 
+test('a disk that refuses records only now and then is full, unless it gets space', () => {
+  const { after } = watched();
+  expect([after(1, 1, 1, 'full'), after(5, 1, 1, 1), after(5, 1, 1, 'low')]).toEqual([{}, {}, {}]);
+  after(1, 1, 1, 'full');
+  expect(after(2, 1, 1, 'low')).toEqual({ 3: 'full-disk' });
+});
+
 test('a disk must be slow without a break, and then stay at half the limit', () => {
   const { after } = watched();
   expect([after(5, 1, 1, 900), after(1, 1, 1, 1), after(5, 1, 1, 900)]).toEqual([{}, {}, {}]);

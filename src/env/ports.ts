@@ -44,6 +44,8 @@ export type SkipCondition = () => string | undefined;
 export interface TestTime {
   /** How much of `wallMs` was skipped. */
   skippedMs(): number;
+  /** How much of that counts for the rates of queues. */
+  skippedRateMs(): number;
   /** The wall clock for due times. It keeps running while a fake `Date` stands still. */
   runningMs(): number;
   /** Use `afterOrSkip`. */

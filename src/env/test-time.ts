@@ -4,6 +4,10 @@ import type { Clock, Env, Timer } from './ports.ts';
 export const unskippedMs = (clock: Pick<Clock, 'wallMs' | 'test'>): number =>
   clock.wallMs() - (clock.test?.skippedMs() ?? 0);
 
+/** What the rates of queues add to the monotonic clock. Only a test's skips make it more than 0. */
+export const skippedRateMs = (clock: Pick<Clock, 'test'>): number =>
+  clock.test?.skippedRateMs() ?? 0;
+
 /**
  * A timer for a check of what is due by the wall clock. A test's skip fires it early, and waits for
  * the promise that `check` returns. As with any timer, a rejection is unhandled.

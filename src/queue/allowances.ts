@@ -95,8 +95,16 @@ export class Allowances {
     this.#beganMs = this.#filledMs = this.#activeMs = nowMs;
   }
 
-  /** Undefined if a later demand has overtaken this one. */
-  allow(demand: Demand, facts: QueueFacts, nowMs: number): Allowance | undefined {
+  /**
+   * Undefined if a later demand has overtaken this one.
+   * @param rateMs the time of the rate, which a test may move ahead of that of leases and slots
+   */
+  allow(
+    demand: Demand,
+    facts: QueueFacts,
+    nowMs: number,
+    rateMs: number = nowMs,
+  ): Allowance | undefined {
     const known = this.#leaders.get(demand.nodeId);
     if (known?.demand.incarnation === demand.incarnation && known.demand.serial >= demand.serial)
       return undefined;
@@ -111,7 +119,7 @@ export class Allowances {
     leader.granted = slots;
     // Until this response arrives, the leader may fill the slots of the last one.
     leader.slots = Math.max(slots, demand.slots, demand.running);
-    if (facts.rateJobs > 0) this.#deal(demand.unused, facts, nowMs);
+    if (facts.rateJobs > 0) this.#deal(demand.unused, facts, rateMs);
     // Tokens for jobs that may come are only those that no waiting job needs.
     const ahead = Math.max(0, Math.min(Math.floor(this.#tokens), 2 * demand.begun - leader.credit));
     const tokens = facts.rateJobs > 0 ? leader.credit + ahead : 0;

@@ -7,6 +7,7 @@ import { expectFakeTimers } from '../rpc/grpc/grpc-library.ts';
 
 export type { CaughtUpOptions } from './caught-up.ts';
 export { startBroker, TestBroker, type TestBrokerOptions } from './test-broker.ts';
+export type { SkipOptions } from './test-clock.ts';
 export { startCluster, type TestCluster, type TestClusterOptions } from './test-cluster.ts';
 export type { AdminAuth, TestOptions, TestTopics } from './test-options.ts';
 

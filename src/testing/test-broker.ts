@@ -12,7 +12,7 @@ import { type CaughtUpOptions, caughtUp } from './caught-up.ts';
 import { KafkaReaders } from './kafka-readers.ts';
 import { adminAuthOf, testAccess } from './test-access.ts';
 import { TestClients } from './test-clients.ts';
-import { TestClock } from './test-clock.ts';
+import { type SkipOptions, TestClock } from './test-clock.ts';
 import { testLogger } from './test-logger.ts';
 import {
   type AdminAuth,
@@ -102,9 +102,9 @@ export class TestBroker implements AsyncDisposable {
    * Moves the clock forward, also for the clients from `connect`. Delays, retries, cron and retention
    * become due, while sessions and locks stay. It does not wait for handlers: use `caughtUp` next.
    */
-  async skip(ms: number): Promise<void> {
+  async skip(ms: number, options?: SkipOptions): Promise<void> {
     if (this.#isClosed) throw new Error('the broker is closed');
-    await this.#clock.skip(ms);
+    await this.#clock.skip(ms, options);
   }
 
   /** `Date.now()` plus all skips. */

@@ -1,5 +1,5 @@
 import { argumentError } from '../client/errors.ts';
-import { wholeNumber } from '../client/options.ts';
+import { onlyKnown, wholeNumber } from '../client/options.ts';
 import { NodeClock } from '../env/node-clock.ts';
 import type { Clock, SkipCondition, TestTime, Timer, Timers } from '../env/ports.ts';
 import { isDateFake, realTime } from '../env/real-time.ts';
@@ -14,14 +14,22 @@ const JUMP_MS = 500;
 
 const nextTurn = (): Promise<void> => new Promise((resolve) => realTime.setImmediate(resolve));
 
+/** What else a skip moves. */
+export interface SkipOptions {
+  /** Lets the `rate` of each queue and key recover, as after an idle time; false by default. */
+  readonly rates?: boolean;
+}
+
 /**
- * The time that the nodes and clients of one test broker or cluster share. A skip moves only the
- * wall clock. Sessions, locks and rates use the monotonic clock, and so survive it.
+ * The time that the nodes and clients of one test broker or cluster share. A skip moves the wall
+ * clock, and on request the rates of queues. Sessions and locks use the monotonic clock, and so
+ * survive it.
  */
 export class TestClock {
   readonly #base: Clock;
   readonly #participants = new Set<Participant>();
   #skippedMs = 0;
+  #skippedRateMs = 0;
   #last = { dateMs: Number.POSITIVE_INFINITY, monotonicMs: 0 };
   #stalledMs = 0;
   #lastSkip: Promise<unknown> = Promise.resolve();
@@ -32,6 +40,10 @@ export class TestClock {
 
   get skippedMs(): number {
     return this.#skippedMs;
+  }
+
+  get skippedRateMs(): number {
+    return this.#skippedRateMs;
   }
 
   now(): number {
@@ -68,22 +80,27 @@ export class TestClock {
   }
 
   /** Skips run one after the other. */
-  async skip(ms: number): Promise<void> {
+  async skip(ms: number, options: SkipOptions = {}): Promise<void> {
     if (wholeNumber('the milliseconds of `skip`', ms, { min: 0 }) > MAX_SKIP_MS) {
       throw argumentError(
         `\`skip\` takes a duration of up to ten years, not ${ms} ms; to reach a point in time, subtract \`now()\` from it`,
       );
     }
-    const skipped = this.#lastSkip.then(() => this.#skip(ms));
+    onlyKnown('`skip`', options, { rates: true });
+    const { rates = false } = options;
+    if (typeof rates !== 'boolean')
+      throw argumentError('option `rates` of `skip` must be true or false');
+    const skipped = this.#lastSkip.then(() => this.#skip(ms, rates));
     this.#lastSkip = skipped.catch(() => {});
     await skipped;
   }
 
-  async #skip(ms: number): Promise<void> {
+  async #skip(ms: number, movesRates: boolean): Promise<void> {
     // A handler may have woken the test just before it throws.
     await nextTurn();
     await this.#waitFor((each) => each.begin('before'));
     this.#skippedMs += ms;
+    if (movesRates) this.#skippedRateMs += ms;
     // These checks have read the old time, and set their next timers only when they end.
     await this.#waitFor((each) => [each.runningChecks()]);
     await this.#waitFor((each) => {
@@ -122,6 +139,10 @@ class Participant implements TestTime {
 
   skippedMs(): number {
     return this.#clock.skippedMs;
+  }
+
+  skippedRateMs(): number {
+    return this.#clock.skippedRateMs;
   }
 
   runningMs(): number {

@@ -11,7 +11,7 @@ import { KafkaReaders } from './kafka-readers.ts';
 import { PeerNetwork } from './peer-network.ts';
 import { adminAuthOf, testAccess } from './test-access.ts';
 import { TestClients } from './test-clients.ts';
-import { TestClock } from './test-clock.ts';
+import { type SkipOptions, TestClock } from './test-clock.ts';
 import { testLogger } from './test-logger.ts';
 import {
   type AdminAuth,
@@ -71,7 +71,7 @@ export interface TestCluster extends AsyncDisposable {
    * Moves the clock forward, also for the clients from `connect`. Delays, retries, cron and retention
    * become due, while sessions and locks stay. It does not wait for handlers: use `caughtUp` next.
    */
-  skip(ms: number): Promise<void>;
+  skip(ms: number, options?: SkipOptions): Promise<void>;
   /** `Date.now()` plus all skips. */
   now(): number;
   /** Ends all nodes, and drops their data. */
@@ -252,11 +252,11 @@ class Cluster implements TestCluster {
     );
   }
 
-  async skip(ms: number): Promise<void> {
+  async skip(ms: number, options?: SkipOptions): Promise<void> {
     this.#checkOpen();
     // During a failover, some due records have no leader to wait for.
     await this.settle();
-    await this.#clock.skip(ms);
+    await this.#clock.skip(ms, options);
   }
 
   now(): number {

@@ -1,4 +1,5 @@
 import { Alarm } from '../../env/alarm.ts';
+import { skippedRateMs } from '../../env/test-time.ts';
 import type { KeyLimits } from '../../metadata/metadata-records.ts';
 import { controlsOf } from '../../metadata/queues.ts';
 import { keyHashOf } from '../../queue/busy-key.ts';
@@ -31,10 +32,11 @@ export class KeyGate {
     this.#memory = memory;
     this.#owner = owner;
     this.#deps = deps;
-    this.#alarm = new Alarm(deps, () => {
+    const ring = (): void => {
       this.releaseReady();
       owner.wake();
-    });
+    };
+    this.#alarm = new Alarm(deps, ring, { firesOnSkip: true });
     owner.signal.addEventListener('abort', () => this.#alarm.cancel());
   }
 
@@ -83,10 +85,10 @@ export class KeyGate {
     const { bytes } = throttle;
     for (const job of throttle.takeReady(nowMs)) this.#jobs.release(job);
     if (throttle.bytes < bytes) this.#memory.charge();
-    this.#alarm.ringBy(throttle.nextCheckMs);
+    this.#alarm.ringBy(throttle.nextCheckMs - skippedRateMs(this.#deps.clock));
   }
 
   get #nowMs(): number {
-    return this.#deps.clock.monotonicMs();
+    return this.#deps.clock.monotonicMs() + skippedRateMs(this.#deps.clock);
   }
 }

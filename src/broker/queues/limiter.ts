@@ -1,4 +1,5 @@
 import type { Timer } from '../../env/ports.ts';
+import { afterOrSkip } from '../../env/test-time.ts';
 import { controlsOf, type QueueImage } from '../../metadata/queues.ts';
 import { ALLOWANCE_MS, type QueueLimits } from '../../queue/allowances.ts';
 import type { QueueDeps } from './queue-deps.ts';
@@ -124,7 +125,7 @@ export class Limiter {
   }
 
   async #ask({ count, jobs, priority }: Wanted): Promise<void> {
-    const { clock, timers, nodeId } = this.#deps;
+    const { clock, nodeId } = this.#deps;
     const { queueId, name } = this.#limited.queue();
     const [begun, hasHandedOver] = [this.#begun, this.#hasHandedOver];
     // Workers have capacity for few quick jobs at a time, and a call for each few would slow them
@@ -164,7 +165,7 @@ export class Limiter {
       this.#wasServed =
         (rateJobs === 0 || tokens >= wanted) &&
         (concurrency === 0 || slots >= demand.running + wanted);
-      this.#pause = timers.after(waitMs, () => {
+      this.#pause = afterOrSkip(this.#deps, waitMs, () => {
         this.#pause = undefined;
         this.update();
       });

@@ -3,6 +3,7 @@ import type { KeyedBytes } from '../../coordinator/partition-log.ts';
 import { ShardHost, type ShardHostDeps } from '../../coordinator/shard-host.ts';
 import { PeriodicTask } from '../../env/periodic-task.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
+import { skippedRateMs } from '../../env/test-time.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import {
   controlsOf,
@@ -166,7 +167,8 @@ class QueueShard {
     const nowMs = this.#clock.monotonicMs();
     const allowances = this.#allowances.get(queue.queueId) ?? new Allowances(nowMs);
     this.#allowances.set(queue.queueId, allowances);
-    const allowance = allowances.allow(request, factsOf(image, queue), nowMs);
+    const rateMs = nowMs + skippedRateMs(this.#clock);
+    const allowance = allowances.allow(request, factsOf(image, queue), nowMs, rateMs);
     if (allowance === undefined) throw new ApiError(Errors.REQUEST_TIMED_OUT);
     return allowance;
   }

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http2';
 import type { AddressInfo } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { Client } from '../../../src/client/main.ts';
 import { NodeTimers } from '../../../src/env/node-timers.ts';
@@ -133,6 +134,37 @@ test('a job that fails just before a skip is retried by it', async () => {
   await skipped.promise;
   await broker.caughtUp('q');
   expect(attempts).toEqual([1, 2]);
+});
+
+const hourly = { rate: { jobs: 1, perMs: HOUR } };
+
+test.for([
+  ['a queue', hourly, startBroker],
+  ['a key', { perKey: hourly }, startBroker],
+  ['a queue in a cluster', hourly, startCluster],
+] as const)('the rate of %s follows only a skip with `rates`', async ([, limits, start]) => {
+  await using broker = await start(options);
+  await using client = await broker.connect();
+  await client.admin().createQueue('q', { topics: [topic], ...limits });
+  let started = 0;
+  void client.queue('q').run(() => void started++);
+  for (let n = 0; n < 3; n++) await client.producer().send({ topic, key: 'ann', value: null });
+  await until(() => started === 1);
+  await broker.skip(DAY);
+  await broker.skip(HOUR / 2, { rates: true });
+  // Nothing tells that a job will not start.
+  await sleep(200);
+  expect(started).toBe(1);
+  await broker.skip(HOUR / 2, { rates: true });
+  await until(() => started === 2);
+  await broker.skip(HOUR, { rates: true });
+  await broker.caughtUp('q');
+  expect(started).toBe(3);
+});
+
+test('a skip refuses options that it does not know', async () => {
+  await expect(new TestClock().skip(1, { rate: true } as never)).rejects.toThrow('has no `rate`');
+  await expect(new TestClock().skip(1, { rates: 1 } as never)).rejects.toThrow('true or false');
 });
 
 test('a running job, a group member, a login and an open transaction survive a skip', async () => {

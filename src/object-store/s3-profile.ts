@@ -1,17 +1,15 @@
 import { readFile } from 'node:fs/promises';
 import { StoreError } from './store.ts';
 
-export interface Profile {
-  readonly region?: string | undefined;
-  readonly endpoint?: string | undefined;
-}
+/** The value of a profile's setting. A nested one has a key such as `s3/addressing_style`. */
+export type Profile = (key: string) => string | undefined;
 
 /** Where `AWS_PROFILE` says that S3 is. Amazon's provider gives only a profile's credentials. */
 export async function readProfile(
   variable: (name: string) => string | undefined,
 ): Promise<Profile> {
   const name = variable('AWS_PROFILE');
-  if (name === undefined) return {};
+  if (name === undefined) return () => undefined;
   const home = variable('HOME') ?? variable('USERPROFILE') ?? '';
   const read = (path: string) => readSettings(path.replace(/^~(?=\/)/, () => home));
   const config = await read(variable('AWS_CONFIG_FILE') ?? '~/.aws/config');
@@ -20,11 +18,8 @@ export async function readProfile(
     config.get(`profile ${name}/${key}`) ??
     (name === 'default' ? config.get(`default/${key}`) : undefined) ??
     credentials.get(`${name}/${key}`);
-  return {
-    region: setting('region'),
-    endpoint:
-      config.get(`services ${setting('services')}/s3/endpoint_url`) ?? setting('endpoint_url'),
-  };
+  const endpoint = config.get(`services ${setting('services')}/s3/endpoint_url`);
+  return (key) => (key === 'endpoint_url' ? endpoint : undefined) ?? setting(key);
 }
 
 /** The values of an INI file by `SECTION/KEY`, and nested ones by `SECTION/PARENT/KEY`. */

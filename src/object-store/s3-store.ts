@@ -1,14 +1,22 @@
 import { createHash } from 'node:crypto';
 import { createRequire } from 'node:module';
-import { unescape as percentDecoded } from 'node:querystring';
 import { isDeepStrictEqual } from 'node:util';
 import { delay, nextTurn, orAbort } from '../env/abortable.ts';
 import { backoffMs } from '../env/backoff.ts';
 import { mapLimited } from '../env/concurrency.ts';
 import type { Http, HttpResponse } from '../env/http-request.ts';
 import type { Random, Timers } from '../env/ports.ts';
+import { type Address, locate, warnOfIgnored } from './s3-address.ts';
 import { type CredentialSource, type Credentials, credentialSource } from './s3-credentials.ts';
-import { type Profile, readProfile } from './s3-profile.ts';
+import {
+  announcedExpiry,
+  type ExpiryRule,
+  expiryByRules,
+  MAX_LIFECYCLE_BYTES,
+  parseExpiryRules,
+} from './s3-lifecycle.ts';
+import { readProfile } from './s3-profile.ts';
+import { field } from './s3-xml.ts';
 import {
   type Expiry,
   type GetOptions,
@@ -42,6 +50,8 @@ const DAY_MS = 86_400_000;
 /** Intelligent-Tiering archives no object that is younger, or smaller. */
 const TIERING_MS = 90 * DAY_MS;
 const TIERING_BYTES = 128 * 1024;
+/** One eviction asks about many objects, and a node has many partitions. */
+const RULES_KEPT_MS = 10_000;
 const HEADS_AT_A_TIME = 16;
 /** About a millisecond of MD5. */
 const HASHED_BYTES_PER_TURN = 512 * 1024;
@@ -66,12 +76,7 @@ interface S3Request {
   readonly body?: Uint8Array;
   readonly signal: AbortSignal | undefined;
   readonly onData?: GetOptions['onData'];
-}
-
-interface Address {
-  /** Of the bucket, with a `/` at its end. */
-  readonly url: string;
-  readonly region: string;
+  readonly maxBytes?: number;
 }
 
 /** What this file uses of aws4fetch. */
@@ -94,6 +99,7 @@ export class S3Store implements Store {
   #tiers = { day: 0, isArchived: new Map<string, boolean>() };
   /** Fixed by the first signed request, so that an edit of a profile moves no running process. */
   #address: Address | undefined;
+  #lifecycle: { readonly rules: readonly ExpiryRule[] | undefined } | undefined;
   #hasWarned = false;
 
   /** @param location `s3://BUCKET/PREFIX` */
@@ -106,7 +112,9 @@ export class S3Store implements Store {
     this.location = location;
     this.#deps = deps;
     this.#prefix = folders.map((each) => `${each}/`).join('');
-    if (variable('AWS_PROFILE') === undefined) this.#address = locate(bucket, variable, {});
+    if (variable('AWS_PROFILE') === undefined)
+      this.#address = locate(bucket, variable, () => undefined);
+    warnOfIgnored(variable, deps.warn);
     this.#locate = async () =>
       this.#address ?? locate(bucket, variable, await readProfile(variable));
     const region = async (): Promise<string> => (await this.#locate()).region;
@@ -192,16 +200,36 @@ export class S3Store implements Store {
   }
 
   async expiryOf(name: string, signal?: AbortSignal): Promise<Expiry | undefined> {
-    const header = `${(await this.#head(name, signal))['x-amz-expiration']}`;
-    // A directory bucket sends `NotImplemented`. Amazon encodes the rule's id, and MinIO does not.
-    const atMs = Date.parse(/expiry-date="([^"]+)"/.exec(header)?.[1] ?? '');
-    const rule = percentDecoded(/rule-id="([^"]{0,255})/.exec(header)?.[1] ?? '');
-    return Number.isNaN(atMs) ? undefined : { atMs, rule };
+    const key = this.#prefix + name;
+    const rules = (await this.#rules(signal))?.filter(({ prefix }) => key.startsWith(prefix));
+    if (rules?.length === 0) return undefined;
+    const headers = await this.#head(name, signal);
+    if (headers === undefined) return undefined;
+    return rules === undefined ? announcedExpiry(headers) : expiryByRules(rules, headers);
   }
 
-  async #head(name: string, signal?: AbortSignal): Promise<HttpResponse['headers']> {
+  /** Undefined if the policy or the server does not let this store read them. */
+  async #rules(signal?: AbortSignal): Promise<readonly ExpiryRule[] | undefined> {
+    if (this.#lifecycle !== undefined) return this.#lifecycle.rules;
+    const maxBytes = MAX_LIFECYCLE_BYTES;
+    const response = await this.#send({ method: 'GET', path: '?lifecycle', maxBytes, signal });
+    // An outage says nothing about the rules, and the header may be wrong.
+    if (isOutage(response)) this.#check(response, 'read', 'the lifecycle configuration');
+    const hasNone = codeOf(response) === 'NoSuchLifecycleConfiguration';
+    const rules = hasNone ? [] : parseExpiryRules(textOf(response.body));
+    this.#lifecycle = { rules };
+    const forget = (): void => {
+      this.#lifecycle = undefined;
+    };
+    this.#deps.timers.after(RULES_KEPT_MS, forget).unref();
+    return rules;
+  }
+
+  /** Undefined if there is no such object. */
+  async #head(name: string, signal?: AbortSignal): Promise<HttpResponse['headers'] | undefined> {
     const response = await this.#send({ method: 'HEAD', path: this.#pathOf(name), signal });
-    if (response.status !== 404) this.#check(response, 'read', name);
+    if (response.status === 404) return undefined;
+    this.#check(response, 'read', name);
     return response.headers;
   }
 
@@ -243,7 +271,7 @@ export class S3Store implements Store {
     if (this.#tiers.day !== day) this.#tiers = { day, isArchived: new Map() };
     const { isArchived } = this.#tiers;
     if (!isArchived.has(name))
-      isArchived.set(name, 'x-amz-archive-status' in (await this.#head(name, signal)));
+      isArchived.set(name, 'x-amz-archive-status' in ((await this.#head(name, signal)) ?? {}));
     return isArchived.get(name)!;
   }
 
@@ -270,7 +298,7 @@ export class S3Store implements Store {
   /** Every request may be repeated: it writes or removes a whole object, or only reads. */
   async #retry(request: S3Request): Promise<HttpResponse> {
     const { http, timers, random } = this.#deps;
-    const { method, body, signal = this.#deps.signal } = request;
+    const { method, body, maxBytes = Infinity, signal = this.#deps.signal } = request;
     for (let attempt = 1; ; attempt++) {
       let lastError = `cannot get credentials for ${this.location}`;
       try {
@@ -283,14 +311,13 @@ export class S3Store implements Store {
           headers: Object.fromEntries(headers),
           body,
           signal,
+          maxBytes,
           onData: request.onData,
         });
         const code = codeOf(response) ?? '';
         const isPassing =
           (await orAbort(this.#renewsAfter(code, credentials), signal)) ||
-          response.status >= 500 ||
-          response.status === 408 ||
-          response.status === 429 ||
+          isOutage(response) ||
           PASSING_CODES.includes(code);
         if (!isPassing || attempt === ATTEMPTS) return response;
       } catch (cause) {
@@ -360,60 +387,13 @@ function adviceOn(response: HttpResponse): string {
     : '';
 }
 
-/** The variables win over the profile. */
-function locate(
-  bucket: string,
-  variable: (name: string) => string | undefined,
-  profile: Profile,
-): Address {
-  const region =
-    variable('AWS_REGION') ?? variable('AWS_DEFAULT_REGION') ?? profile.region ?? 'us-east-1';
-  const endpoint =
-    variable('AWS_ENDPOINT_URL_S3') ?? variable('AWS_ENDPOINT_URL') ?? profile.endpoint;
-  if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
-    throw new StoreError(
-      `${endpoint === profile.endpoint ? 'endpoint_url of AWS_PROFILE' : 'AWS_ENDPOINT_URL'} must begin with https:// or http://, not ${endpoint}`,
-    );
-  if (endpoint === undefined && !/^[a-z0-9-]+$/.test(region))
-    throw new StoreError(
-      `${region === profile.region ? 'region of AWS_PROFILE' : 'AWS_REGION'} must be a name such as eu-west-1, not ${region}`,
-    );
-  return { url: addressOf(bucket, region, endpoint), region };
-}
-
-function domainOf(region: string): string {
-  if (region.startsWith('cn-')) return 'amazonaws.com.cn';
-  return region.startsWith('eusc-') ? 'amazonaws.eu' : 'amazonaws.com';
-}
-
-/**
- * Amazon's certificate does not cover a bucket with a dot, and a host name has no `_` or capitals.
- */
-function addressOf(bucket: string, region: string, endpoint: string | undefined): string {
-  if (endpoint !== undefined) return `${endpoint.replace(/\/+$/, '')}/${bucket}/`;
-  const host = `s3.${region}.${domainOf(region)}`;
-  return /[._A-Z]/.test(bucket) ? `https://${host}/${bucket}/` : `https://${bucket}.${host}/`;
-}
-
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
 const codeOf = ({ status, body }: HttpResponse): string | undefined =>
   status < 300 ? undefined : field(textOf(body), 'Code');
 
+/** 501 says that the server does not have the call. */
+const isOutage = ({ status }: HttpResponse): boolean =>
+  (status >= 500 && status !== 501) || status === 408 || status === 429;
+
 const isMissing = (response: HttpResponse): boolean => codeOf(response) === 'NoSuchKey';
-
-const ENTITIES: Readonly<Record<string, string>> = {
-  amp: '&',
-  lt: '<',
-  gt: '>',
-  quot: '"',
-  apos: "'",
-};
-
-/** The text of the first XML element of this name. */
-const field = (xml: string, name: string): string | undefined =>
-  new RegExp(`<${name}>([^<]*)<`)
-    .exec(xml)?.[1]
-    ?.replace(/&(?:#(x?[\da-f]+)|(\w+));/gi, (all, code: string | undefined, word: string) =>
-      code === undefined ? (ENTITIES[word] ?? all) : String.fromCodePoint(Number(`0${code}`)),
-    );

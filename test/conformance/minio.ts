@@ -13,6 +13,8 @@ import { Daemon, get } from './deploy/tools.ts';
 
 const PACKAGE = 'minio-server=2025.01.20.14.49.07';
 export const [USER, PASSWORD] = ['varve-test', 'only-for-this-test'];
+/** MinIO also serves `BUCKET.s3.test`. No resolver knows that name. */
+export const DOMAIN = 's3.test';
 
 type Variables = Readonly<Record<string, string>>;
 
@@ -53,7 +55,7 @@ export class Minio implements S3Server {
     this.#command = [
       // It gets none of the user's variables, and asks nobody for updates.
       ...['env', '-i', `HOME=${folder}`, 'MINIO_UPDATE=off', 'MINIO_BROWSER=off'],
-      ...[`MINIO_ROOT_USER=${USER}`, `MINIO_ROOT_PASSWORD=${PASSWORD}`],
+      ...[`MINIO_ROOT_USER=${USER}`, `MINIO_ROOT_PASSWORD=${PASSWORD}`, `MINIO_DOMAIN=${DOMAIN}`],
       ...[program, 'server', '--quiet', '--address', address, `${folder}/data`],
     ];
   }

@@ -8,6 +8,7 @@ import { backupDrill } from '../support/backup-drill.ts';
 import { bucketDrill } from '../support/bucket-drill.ts';
 import type { Suite } from './check.ts';
 import { Minio, type S3Server } from './minio.ts';
+import { minioChecks } from './minio-checks.ts';
 import { startRclone } from './rclone.ts';
 
 /** What Varve needs of any server of S3's protocol. */
@@ -48,6 +49,12 @@ const protocolChecks: Suite<S3Server>['checks'] = {
     await rejects(server.destination('s3://absent').store.get('x'), /NoSuchBucket/);
   },
 
+  'no object expires in a bucket without rules': async (server) => {
+    const { store } = server.destination('s3://varve');
+    await store.put('kept', Buffer.from('x'));
+    strictEqual(await store.expiryOf!('kept'), undefined);
+  },
+
   'ranges are read, also across and behind the end': async (server) => {
     const { store } = server.destination('s3://varve');
     await store.put('digits', Buffer.from('0123456789'));
@@ -80,7 +87,7 @@ export const versionedMinioSuite: Suite<Minio> = {
     stack.move();
     return minio;
   },
-  checks: protocolChecks,
+  checks: { ...protocolChecks, ...minioChecks },
 };
 
 export const versionedMinioDrills: Suite<Minio> = {

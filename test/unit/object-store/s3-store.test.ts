@@ -41,8 +41,11 @@ function storeAt(
       body: Buffer.from(response[1] ?? ''),
     };
   };
-  const store = new S3Store(location, { http, timers, random: new NodeRandom(), variables });
-  return { store, requests };
+  const firing = { isHeld: false, held: [] as (() => void)[] };
+  const after = (ms: number, fire: () => void) =>
+    timers.after(ms, firing.isHeld && firing.held.push(fire) ? () => {} : fire);
+  const deps = { http, timers: { ...timers, after }, random: new NodeRandom(), variables };
+  return { store: new S3Store(location, deps), requests, firing };
 }
 
 const error = (status: number, code: string): Response => [
@@ -336,9 +339,96 @@ test.for([
   ['expiry-date="Sun, 23 Dec 2040 00:00:00 GMT", rule-id="100%"', '100%'],
   ['NotImplemented', undefined],
 ] as const)('x-amz-expiration: %s', async ([header, rule]) => {
-  const { store } = storeAt('s3://bucket', [[200, '', { 'x-amz-expiration': header }], [403]]);
+  const denied = error(403, 'AccessDenied');
+  const { store } = storeAt('s3://bucket', [
+    denied,
+    [200, '', { 'x-amz-expiration': header }],
+    [403],
+  ]);
   expect(await store.expiryOf('x')).toEqual(rule && { atMs: Date.UTC(2040, 11, 23), rule });
   await expect(store.expiryOf('x')).rejects.toThrow('status 403');
+});
+
+const HEAD: Response = [
+  200,
+  '',
+  {
+    'last-modified': 'Sun, 01 Jan 2040 10:30:00 GMT',
+    'content-length': '100',
+    'x-amz-expiration': 'expiry-date="Sun, 23 Dec 2040 00:00:00 GMT", rule-id="announced"',
+  },
+];
+const ANNOUNCED = { atMs: Date.UTC(2040, 11, 23), rule: 'announced' };
+const IN_3_DAYS = { atMs: Date.UTC(2040, 0, 5), rule: 'r' };
+const days = (count: number) => `<Expiration><Days>${count}</Days></Expiration>`;
+const ruleOf = (content: string, id = 'r', status = 'Enabled') =>
+  `<Rule><ID>${id}</ID><Status>${status}</Status>${content}</Rule>`;
+const filtered = (filter: string, id?: string) =>
+  ruleOf(`<Filter><And>${filter}</And></Filter>${days(3)}`, id);
+const lifecycle = (rules: string): Response => [
+  200,
+  `<?xml version="1.0"?><LifecycleConfiguration xmlns="s3">${rules}</LifecycleConfiguration>`,
+];
+const TAG = '<Tag><Key>k</Key><Value>v</Value></Tag>';
+
+test.for([
+  [
+    'noncurrent versions and markers',
+    ruleOf(
+      '<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration><NoncurrentVersionExpiration><NoncurrentDays>3</NoncurrentDays></NoncurrentVersionExpiration>',
+    ),
+    undefined,
+  ],
+  ['a transition', ruleOf('<Transition><Days>3</Days></Transition>'), undefined],
+  ['days, up to the next midnight', ruleOf(`<Filter/>${days(3)}`), IN_3_DAYS],
+  ['a date', ruleOf('<Expiration><Date>2040-01-05T00:00:00.000Z</Date></Expiration>'), IN_3_DAYS],
+  [
+    'all versions',
+    ruleOf('<AllVersionsExpiration><Days>3</Days></AllVersionsExpiration>'),
+    IN_3_DAYS,
+  ],
+  ['the earliest of two', ruleOf(days(9), 'late') + ruleOf(days(3)), IN_3_DAYS],
+  ['disabled', ruleOf(days(3), 'r', 'Disabled'), undefined],
+  ['its prefix', filtered('<Prefix>a&amp;b/x</Prefix>'), IN_3_DAYS],
+  ['another prefix', ruleOf(`<Prefix>x</Prefix>${days(3)}`), undefined],
+  [
+    'its size',
+    filtered(
+      '<ObjectSizeGreaterThan>99</ObjectSizeGreaterThan><ObjectSizeLessThan>101</ObjectSizeLessThan>',
+    ),
+    IN_3_DAYS,
+  ],
+  ['larger objects', filtered('<ObjectSizeGreaterThan>100</ObjectSizeGreaterThan>'), undefined],
+  ['smaller objects', filtered('<ObjectSizeLessThan>100</ObjectSizeLessThan>'), undefined],
+  ['a tag', filtered(TAG), undefined],
+  ['a tag that the object has', filtered(TAG, 'announced'), { ...IN_3_DAYS, rule: 'announced' }],
+] as const)('the lifecycle configuration wins over the header: %s', async ([, rules, expiry]) => {
+  const { store, requests } = storeAt('s3://bucket/a&b', [lifecycle(rules), HEAD]);
+  expect(await store.expiryOf('x')).toEqual(expiry);
+  expect([requests[0].url.pathname, requests[0].url.search]).toEqual(['/', '?lifecycle']);
+  expect(requests[0].maxBytes).toBe(8 * 1024 * 1024);
+});
+
+test.for([
+  ['has no rules', error(404, 'NoSuchLifecycleConfiguration'), undefined],
+  ['denies the call', error(403, 'AccessDenied'), ANNOUNCED],
+  ['lacks the call', error(501, 'NotImplemented'), ANNOUNCED],
+  ['takes it for a list', [200, '<ListBucketResult></ListBucketResult>'], ANNOUNCED],
+  ['has another format', lifecycle('<Rule><Action><Delete/></Action></Rule>'), ANNOUNCED],
+] as const)('the expiry in a bucket that %s', async ([, response, expiry]) => {
+  const { store } = storeAt('s3://bucket', [response, HEAD]);
+  expect(await store.expiryOf('x')).toEqual(expiry);
+});
+
+test('rules are kept for a while, and an outage is not taken for their absence', async () => {
+  const responses = [lifecycle(ruleOf(days(3))), HEAD, [404], [503]] as Response[];
+  const { store, firing } = storeAt('s3://bucket', responses);
+  firing.isHeld = true;
+  expect(await store.expiryOf('x')).toEqual(IN_3_DAYS);
+  expect(await store.expiryOf('missing')).toBeUndefined();
+  firing.isHeld = false;
+  for (const fire of firing.held) fire();
+  await expect(store.expiryOf('x')).rejects.toThrow('cannot read the lifecycle configuration');
 });
 
 test('a 408 without a body is retried', async () => {

@@ -99,7 +99,7 @@ export class Archive {
 
   /** It reads no page. */
   async manifest(id: string): Promise<Manifest> {
-    return unseal(manifestName(id), await this.#read(manifestName(id)));
+    return unseal(manifestName(id), await this.read(manifestName(id)));
   }
 
   /** From now on the backup counts. */
@@ -146,7 +146,7 @@ export class Archive {
 
   async readPage<T extends Entry>(folder: string, page: Page): Promise<readonly T[]> {
     const name = fileName(folder, page);
-    const content = unseal<PageContent>(name, await this.#read(name).catch(asDamage(name)));
+    const content = unseal<PageContent>(name, await this.read(name).catch(asDamage(name)));
     if (content.page !== page.page) throw new DamageError(name, 'was written under another name');
     return content.entries as readonly T[];
   }
@@ -171,7 +171,7 @@ export class Archive {
   async readChunk(folder: string, chunk: Chunk): Promise<Uint8Array> {
     const name = chunkName(folder, chunk);
     const { shared } = chunk;
-    const file = await (shared ? this.#readPack(name) : this.#read(name)).catch(asDamage(name));
+    const file = await (shared ? this.#readPack(name) : this.read(name)).catch(asDamage(name));
     const problem = problemOf({ bytes: file.length }, chunk);
     if (problem !== undefined) throw new DamageError(name, problem);
     // A copy, as the caller may change the bytes.
@@ -201,7 +201,7 @@ export class Archive {
   }
 
   #readPack(name: string): Promise<Uint8Array> {
-    const reading = this.#packs.get(name) ?? this.#read(name);
+    const reading = this.#packs.get(name) ?? this.read(name);
     reading.catch(() => this.#packs.delete(name));
     this.#packs.delete(name);
     this.#packs.set(name, reading);
@@ -221,7 +221,8 @@ export class Archive {
     );
   }
 
-  async #read(name: string): Promise<Uint8Array> {
+  /** A whole file, unchecked. */
+  async read(name: string): Promise<Uint8Array> {
     const bytes = await this.store.get(name);
     if (bytes === undefined) throw new DamageError(name, 'is missing');
     return bytes;

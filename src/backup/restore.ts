@@ -1,6 +1,7 @@
 import { argumentError } from '../client/errors.ts';
 import { hasReservedPrefix, type MetadataImage } from '../metadata/image.ts';
 import { type BackupDeps, leaseDeps } from './create.ts';
+import { BackupError } from './errors.ts';
 import type { Manifest } from './manifest.ts';
 import { whileReading } from './read-leases.ts';
 import { carryOut } from './restore/carry-out.ts';
@@ -9,7 +10,8 @@ import type { RestoreOptions } from './restore/options.ts';
 import { type Plan, planRestore } from './restore/plan.ts';
 import { checkRights } from './restore/rights.ts';
 import { validate } from './restore/validate.ts';
-import { promote } from './standby/promote.ts';
+import { keptBackup } from './standby/kept-archive.ts';
+import { checkUnfinished, promote } from './standby/promote.ts';
 import { refuseStandby } from './standby/rules.ts';
 
 export type { Plan, RestoreOptions };
@@ -39,6 +41,27 @@ export async function restoreBackup(
       ? await promote(deps, options, show)
       : await restore(deps, image, options, show);
   return { manifest, plan, topics: options.isDryRun ? [] : plan.topics.map(({ name }) => name) };
+}
+
+/** Promotes a standby with the files that it keeps itself. */
+export async function promoteFromStandby(
+  deps: Omit<BackupDeps, 'archive'>,
+  options: RestoreOptions,
+  onPlan?: (plan: Plan) => Promise<void>,
+): Promise<Restored> {
+  const { image } = await deps.cluster.snapshot();
+  if (image.standby === undefined)
+    throw new BackupError(
+      'this cluster is no standby; connect to the standby, or give the source of the backups',
+    );
+  checkUnfinished(image.standby);
+  const archive = await keptBackup(deps, image);
+  const { backup } = image.standby;
+  return await restoreBackup(
+    { ...deps, archive },
+    { ...options, backup, isFromStandby: true },
+    onPlan,
+  );
 }
 
 async function restore(

@@ -139,6 +139,9 @@ export const REPAIR_LEVEL = 8;
 /** From this level on, all nodes can verify and finish an import from Kafka. */
 export const IMPORT_LEVEL = 8;
 
+/** From this level on, a standby keeps the files that its promotion needs. */
+export const STANDBY_FILES_LEVEL = 8;
+
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;
 

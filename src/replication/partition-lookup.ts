@@ -1,4 +1,3 @@
-import { isBeingImported } from '../metadata/backups.ts';
 import { liveTopic, type MetadataImage, topicByName, topicState } from '../metadata/image.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, type NodeId, type TopicId } from '../model/ids.ts';
@@ -24,12 +23,10 @@ export interface PartitionClaim {
   readonly topicId: Uint8Array;
   /** -1 accepts any epoch. */
   readonly leaderEpoch: number;
-  /** Set only to measure replicas, which move also while their topic is closed. */
+  /** Set only to measure replicas, and by imports and standbys, which read their closed topics. */
   readonly mayBeClosed?: boolean;
   /** Set only for the marker of a transaction, which must end also in a deleted topic. */
   readonly mayBeDeleted?: boolean;
-  /** Set only for the verification of an import, which reads a closed topic. */
-  readonly mayBeImported?: boolean;
   /** Set only by a reader that can also fetch from a follower. */
   readonly nearby?: NearbyClaim | undefined;
 }
@@ -86,11 +83,7 @@ export function findPartition(state: LookupState, claim: PartitionClaim): FoundP
   const isLetIn =
     claim.mayBeClosed && topicState(topicByName(state.image, claim.topic)) === 'restoring';
   const unusable = isLetIn ? undefined : state.whyUnusable(claim.topic);
-  if (
-    unusable !== undefined &&
-    !(claim.mayBeImported && isBeingImported(topicByName(state.image, claim.topic)))
-  )
-    return { refusal: refusal(Errors.KAFKA_STORAGE_ERROR, unusable) };
+  if (unusable !== undefined) return { refusal: refusal(Errors.KAFKA_STORAGE_ERROR, unusable) };
   const partition = state.partition(claim.topic, claim.partition);
   if (partition?.isDeleted && !claim.mayBeDeleted) return { refusal: notLed(state, claim) };
   const { nearby } = claim;

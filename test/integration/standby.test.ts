@@ -1,12 +1,14 @@
 import { once } from 'node:events';
+import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { startBroker } from '../../src/testing/main.ts';
 import { command } from '../support/command.ts';
 import { example } from '../support/examples.ts';
-import { finished, TemporaryFolder, varveWith } from '../support/processes.ts';
+import { finished, LineOutput, TemporaryFolder, varveWith } from '../support/processes.ts';
 
 test.concurrent.for([
   [example('src/manual/operating/standby.md', 'After a disaster'), 'second\n'],
+  [example('src/manual/operating/standby.md', 'If the backups are lost, too'), 'second\n'],
   [example('src/manual/operating/standby.md', 'Switch sites without loss'), 'second\nlate\n'],
 ] as const)(
   'a standby takes over by the commands of the manual, %$',
@@ -50,14 +52,15 @@ test.concurrent.for([
     expect(await enter(example('src/manual/operating/standby.md', 'Watch it'))).toMatch(
       /all is well.*\nthis is a standby/,
     );
-    const told = once(follower.stderr, 'data');
+    const told = new LineOutput(follower.stderr);
+    if (promotion.includes('--from-standby')) rmSync(`${folder.path}/backups`, { recursive: true });
     expect(await enter(promotion)).toMatch(/this promotes the standby.*the cluster is promoted/s);
     expect(
       await enter(
         `${consume} --max-records ${unread.split('\n').length - 1} --brokers STANDBY:9095`,
       ),
     ).toBe(unread);
-    expect(`${await told}`).toMatch(/follows no backups/);
+    await expect.poll(() => told.text, { timeout: 30_000 }).toMatch(/follows no backups/);
     follower.kill('SIGTERM');
     expect((await ended).code).toBe(0);
   },

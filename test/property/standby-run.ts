@@ -64,7 +64,7 @@ export class StandbyRun {
 
   async play(): Promise<void> {
     const random = this.#random;
-    const { standby, promote, kill } = this.#sites;
+    const { standby, promote, promoteAlone, kill } = this.#sites;
     for (let round = 0; round < ROUNDS; round++) {
       for (let left = random.between(2, 6); left > 0; left--) await this.#take(this.#changes);
       await this.#take(this.#backups);
@@ -75,7 +75,11 @@ export class StandbyRun {
     const isKept = (await standby.archive.ids()).includes(backup);
     const isChosen = isKept && this.#paused.length + this.#followers.length === 0 && !promotion;
     for (const wake of this.#paused) standby.env.timers.after(random.below(300), wake);
-    const { records } = await promote(isChosen ? { backup } : {});
+    const { records } = await (isKept &&
+    this.#paused.length + this.#followers.length === 0 &&
+    random.chance(0.5)
+      ? promoteAlone()
+      : promote(isChosen ? { backup } : {}));
     for (const { ended } of this.#followers) await standby.run(ended);
     this.#counts.records += Object.values(records).flat().length;
     this.#counts.refills += standby.warnings.filter((text) => text.includes('anew')).length;

@@ -1,6 +1,7 @@
 import { partsOf } from '../../client/cluster/leader-calls.ts';
 import { forEachLimited } from '../../env/concurrency.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
+import type { Cluster } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
 import { bytesOf } from '../manifest.ts';
 import { AT_A_TIME } from '../transfer.ts';
@@ -31,9 +32,12 @@ export async function carryOut(deps: BackupDeps, facts: Facts, decision: Decisio
     });
 }
 
+/** The bytes of batches for one request. */
+export const pieceBytesOf = async ({ client }: Cluster): Promise<number> =>
+  Math.min(PIECE_BYTES, (await client.admin().capabilities()).maxMessageBytes / 2);
+
 export async function writeRecords(deps: FillDeps, targets: readonly Target[]): Promise<void> {
-  const { maxMessageBytes } = await deps.cluster.client.admin().capabilities();
-  const pieceBytes = Math.min(PIECE_BYTES, maxMessageBytes / 2, deps.transfer.bytesPerSecond);
+  const pieceBytes = Math.min(await pieceBytesOf(deps.cluster), deps.transfer.bytesPerSecond);
   const places = targets.flatMap((target) => target.limits.map((_, index) => ({ target, index })));
   for (const target of targets) deps.transfer.totalBytes += bytesLeft(target);
   const isSmall = ({ target, index }: (typeof places)[number]): boolean =>

@@ -3,7 +3,7 @@ import { mapLimited } from '../../env/concurrency.ts';
 import { liveTopic, type TopicImage } from '../../metadata/image.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
-import type { RestoreBatchesResponse } from '../../rpc/generated/varve/v1/backup.ts';
+import type { LedPartition, RestoreBatchesResponse } from '../../rpc/generated/varve/v1/backup.ts';
 import type { Method } from '../../rpc/method.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
@@ -124,7 +124,7 @@ export function callLeader<Request, Response>(
   { name, topicId }: ClosedTopic,
   partition: number,
   method: Method<Request, Response>,
-  request: Omit<Request, 'place'>,
+  request: Omit<Request, 'place'> | ((place: LedPartition) => Request),
 ): Promise<Response> {
   return cluster.withImage(async (image) => {
     const topic = liveTopic(image, topicId);
@@ -132,7 +132,8 @@ export function callLeader<Request, Response>(
     const leader = topic.partitions[partition]?.leader ?? null;
     if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);
     const place = { topicId, partition, leaderEpoch: -1 };
-    return await cluster.call(leader, method, { ...request, place } as Request);
+    const whole = typeof request === 'function' ? request(place) : { ...request, place };
+    return await cluster.call(leader, method, whole as Request);
   });
 }
 

@@ -1,6 +1,8 @@
 import { isImportSource } from '../../metadata/backups.ts';
 
 export interface RestoreOptions {
+  /** The archive has only what a standby keeps. */
+  readonly isFromStandby?: boolean | undefined;
   /** Reads only this backup. */
   readonly backup?: string | undefined;
   /** Restores only this topic, into a cluster that may be in use. */

@@ -14,7 +14,7 @@ import {
   tickIn,
 } from '../../schedule/stored-records.ts';
 import type { BackupDeps } from '../create.ts';
-import { BackupError } from '../errors.ts';
+import { BackupError, NotKeptError } from '../errors.ts';
 import { Deliveries } from './deliveries.ts';
 import { batchesOf, type History, historiesOf, historyOf } from './history.ts';
 import { isKeyOf, outboxEntries, waitingEntry } from './schedule-entries.ts';
@@ -139,8 +139,15 @@ export class WaitingRecords {
   async #undelivered(target: string, value: Uint8Array, isLive: boolean): Promise<ScheduleEntry[]> {
     const outbox = decodeOutbox(value);
     const deliveries = this.#deliveriesTo(target)!;
+    const unlessNotKept = (error: unknown): false => {
+      if (!(error instanceof NotKeptError)) throw error;
+      this.#deps.cluster.warnOnce(
+        'scheduled records that were being delivered at the moment of the backup may arrive twice',
+      );
+      return false;
+    };
     const isMissing = isLive
-      ? !(await deliveries.isBefore(outbox))
+      ? !(await deliveries.isBefore(outbox).catch(unlessNotKept))
       : await deliveries.isBehind(outbox);
     return isMissing ? outboxEntries(outbox, placeOf(target).partition) : [];
   }

@@ -8,14 +8,14 @@ import { logEndsOf, type Target } from '../restore/fill-partition.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { copiesIn, extentOf } from './copy.ts';
 import { type Match, matchCopies, type WantedTopic } from './match.ts';
-import { prefetch, type Rest } from './prefetch.ts';
+import type { Rest } from './prefetch.ts';
 import type { StandbyWriter } from './standby-writer.ts';
 import { commitSteps, prepareSteps } from './steps.ts';
 
 export interface Advanced {
   /** With the copies as they were before they became those of the backup. */
   readonly matches: readonly Required<Match>[];
-  /** Has the records that the copies still lack in memory. */
+  /** Has the records that the copies still lack. */
   readonly archive: Archive;
 }
 
@@ -23,6 +23,7 @@ export interface Advanced {
  * Moves a standby to a backup, after which the caller appends the rest of its records. There is no
  * way back. So all that may take long or fail comes first, while the last backup can be promoted.
  *
+ * @param stage reads and checks the records that the copies lack, and returns an archive with them
  * @param isFilled the caller knows that the logs reach their extents, which saves a request for each
  */
 export async function advance(
@@ -30,6 +31,7 @@ export async function advance(
   writer: StandbyWriter,
   manifest: Manifest,
   topics: readonly WantedTopic[],
+  stage: (rests: readonly Rest[]) => Promise<Archive>,
   isFilled = false,
 ): Promise<Advanced> {
   const isPromotion = writer.state.promotion !== '';
@@ -62,7 +64,7 @@ export async function advance(
       isWanted: ({ to }) => to > (ends[at] ?? 0),
     }));
   });
-  const archive = await prefetch(deps, rests.flat());
+  const archive = await stage(rests.flat());
   const commit = commitSteps(snapshot.image, manifest, matches, isPromotion);
   await writer.change({ backup: manifest.id }, commit);
   await writer.snapshot();

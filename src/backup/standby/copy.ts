@@ -1,4 +1,5 @@
 import { type MetadataImage, replayAll, type TopicImage } from '../../metadata/image.ts';
+import { standbyFilesRemoval } from '../../metadata/standby-files.ts';
 import type { PartitionBackup } from '../manifest.ts';
 
 const PREFIX = 'standby/';
@@ -46,7 +47,7 @@ export function withoutCopies(image: MetadataImage): MetadataImage {
   const removals = copiesIn(image).map(
     ({ topic: { topicId } }) => ({ type: 'remove-topic', topicId }) as const,
   );
-  return replayAll(image, removals, image.position);
+  return replayAll(image, [...removals, ...standbyFilesRemoval(image)], image.position);
 }
 
 /**

@@ -3,6 +3,7 @@ import type { MetadataImage } from '../../metadata/image.ts';
 import { factorOf } from '../../metadata/partition-health.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { STANDBY_LEVEL } from '../../model/features.ts';
+import type { Archive } from '../archive.ts';
 import type { BackupDeps } from '../copies.ts';
 import { leaseDeps } from '../create.ts';
 import { BackupError, MismatchError } from '../errors.ts';
@@ -16,9 +17,10 @@ import { addMetadata, skippedProducerIds } from '../restore/write-state.ts';
 import { isRefusal, withoutRepeats } from '../unattended.ts';
 import { advance, fillCopies } from './advance.ts';
 import { extentOf } from './copy.ts';
+import { canKeepFiles, KeptArchive } from './kept-archive.ts';
 import { type Match, wantedTopics } from './match.ts';
 import { NextBackup } from './next-backup.ts';
-import { checkState } from './prefetch.ts';
+import { checkState, prefetch, type Rest } from './prefetch.ts';
 import { checkEnforced, checkOriginal, maxAgeOf } from './rules.ts';
 import { StandbyWriter } from './standby-writer.ts';
 
@@ -31,6 +33,11 @@ const NO_STANDBY = {
   isPromoted: false,
   configs: {},
 };
+
+/** It outlasts a poll, as opening it reads all that it has. */
+interface Files {
+  kept?: KeptArchive | undefined;
+}
 
 export type FollowOptions = Pick<RestoreOptions, 'configs' | 'replicationFactor'>;
 
@@ -49,10 +56,11 @@ export async function followBackups(
   requireFeature(image, STANDBY_LEVEL, 'a standby needs', 'UNSUPPORTED_VERSION');
   const lease = new ReadLeases(leaseDeps(deps), `follower of ${image.cluster!.clusterId}`);
   const choice = new NextBackup();
+  const files: Files = {};
   let applied: Manifest | undefined;
   try {
     while (!signal?.aborted) {
-      const next = await poll(deps, options, lease, choice, applied).catch(
+      const next = await poll(deps, options, lease, choice, files, applied).catch(
         async (error: Error): Promise<'promoted' | undefined> => {
           // A promotion may fail any step of the follower that it overtakes.
           if (!signal?.aborted && (await isPromoted(deps).catch(() => false))) return 'promoted';
@@ -83,6 +91,7 @@ async function poll(
   options: FollowOptions,
   lease: ReadLeases,
   choice: NextBackup,
+  files: Files,
   applied: Manifest | undefined,
 ): Promise<Manifest | 'promoted'> {
   const { archive, cluster, warn } = deps;
@@ -106,6 +115,8 @@ async function poll(
 
   const first = new StandbyWriter(cluster, standby);
   if (image.standby === undefined) await first.change({});
+  const kept = canKeepFiles(image) ? await KeptArchive.of(deps, first, files.kept) : undefined;
+  files.kept = kept;
   // Stored with the first steps that use them, so that a mistyped setting is refused with those.
   const writer = new StandbyWriter(cluster, { ...first.state, configs: options.configs ?? {} });
   // A producer that waits here makes its broker reserve ids, which outlast the promotion.
@@ -121,8 +132,17 @@ async function poll(
 
   const wanted = wantedTopics(selection, snapshot, options);
   const isFilled = applied?.id === standby.backup;
+  const stage = (rests: readonly Rest[]): Promise<Archive> =>
+    kept?.keep(manifest, rests).then(() => kept) ?? prefetch(deps, rests);
   try {
-    const { matches, archive: cached } = await advance(deps, writer, manifest, wanted, isFilled);
+    const { matches, archive: cached } = await advance(
+      deps,
+      writer,
+      manifest,
+      wanted,
+      stage,
+      isFilled,
+    );
     await fillCopies({ ...deps, archive: cached }, isFilled ? matches.filter(hasMoved) : matches);
     for (const text of replicaWarnings(image, matches)) warn(text);
   } catch (error) {
@@ -132,6 +152,7 @@ async function poll(
   }
   await writer.change({ appliedMs: manifest.timeMs, maxAgeMs });
   await lease.keepOnly([manifest.id]);
+  await kept?.trim(manifest);
   return manifest;
 }
 

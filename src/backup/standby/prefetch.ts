@@ -3,7 +3,14 @@ import { COORDINATOR_TOPICS } from '../../metadata/image.ts';
 import { Archive, type EntryFilter } from '../archive.ts';
 import type { BackupDeps } from '../copies.ts';
 import { walkFiles } from '../file-walk.ts';
-import { type Chunk, chunksOf, entriesOf, fileName, type Manifest } from '../manifest.ts';
+import {
+  type Chunk,
+  chunksOf,
+  entriesOf,
+  fileName,
+  type Manifest,
+  type TopicBackup,
+} from '../manifest.ts';
 import { type History, historiesOf } from '../restore/history.ts';
 import { AT_A_TIME, Transfer } from '../transfer.ts';
 
@@ -68,7 +75,8 @@ export async function checkState(
   await readAll({ ...deps, archive: new Archive(deps.archive.store) }, rests);
 }
 
-const stateOf = ({ topics }: Manifest) => topics.filter(({ name }) => COORDINATOR_TOPICS.has(name));
+export const stateOf = ({ topics }: Manifest): TopicBackup[] =>
+  topics.filter(({ name }) => COORDINATOR_TOPICS.has(name));
 
 class CachingArchive extends Archive {
   readonly #chunks = new Map<string, Uint8Array>();

@@ -5,9 +5,11 @@ import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import { factorOf } from '../../metadata/partition-health.ts';
 import type { Standby } from '../../metadata/standby.ts';
 import { nameList } from '../../model/name-list.ts';
+import { spanText, utcText } from '../../model/quantities.ts';
 import { DamageError } from '../../object-store/store.ts';
+import type { Archive } from '../archive.ts';
 import type { Snapshot } from '../cluster.ts';
-import { type Cluster, StaleError } from '../cluster.ts';
+import { type Cluster, isPassing, StaleError } from '../cluster.ts';
 import type { BackupDeps } from '../copies.ts';
 import { leaseDeps } from '../create.ts';
 import { BackupError, RotatedKeyError } from '../errors.ts';
@@ -28,13 +30,16 @@ import { writeState } from '../restore/write-state.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { advance, refillWarnings } from './advance.ts';
 import { withoutCopies } from './copy.ts';
+import { canKeepFiles, KeptArchive } from './kept-archive.ts';
 import type { WantedTopic } from './match.ts';
 import { type Match, matchCopies, wantedTopics } from './match.ts';
+import { prefetch, type Rest } from './prefetch.ts';
 import {
   backupToPromote,
   checkNotPruned,
   checkOriginal,
   configsToPromote,
+  fromStandbyAdvice,
   newerBackupWarnings,
 } from './rules.ts';
 import { OvertakenError, StandbyWriter } from './standby-writer.ts';
@@ -116,6 +121,12 @@ async function planPromotion(
   const begun = withoutCopies(image);
   const topics = await mapLimited(matches, AT_A_TIME, (each) => withProgress(deps, begun, each));
   const warnings = [...promotionWarnings(image, manifest, matches, given)];
+  if (options.isFromStandby) {
+    const ageMs = Math.max(0, cluster.env.clock.wallMs() - manifest.timeMs);
+    warnings.push(
+      `the standby opens as the original was at ${utcText(manifest.timeMs)}, ${spanText(ageMs)} ago; what later backups have is left out for good`,
+    );
+  }
   if (id === standby.promotion)
     warnings.push(...newerBackupWarnings(standby, (await archive.someIds()).at(-1)!));
   const selection = { manifest, topics, warnings };
@@ -159,19 +170,48 @@ async function completePromotion(
   const taken = withoutCopies((await writer.snapshot()).image);
   await writer.change({}, configSteps(taken, plan.topics));
   const left = topics.filter(({ name }) => topicByName(taken, name) === undefined);
-  filling.archive = (await advance(filling, writer, manifest, left)).archive;
+  const stage = async (rests: readonly Rest[]): Promise<Archive> => {
+    if (facts.options.isFromStandby) return deps.archive;
+    const archive = await prefetch(deps, rests);
+    if (manifest.id !== writer.state.backup && canKeepFiles(taken))
+      await keepIfPossible({ ...deps, archive }, writer, manifest, rests);
+    return archive;
+  };
+  filling.archive = (await advance(filling, writer, manifest, left, stage)).archive;
   await writeRecords(filling, await writeState(filling, facts, decision));
   await writer.change({ isPromoted: true });
 }
 
+/** So that another run can complete this promotion without its backup. */
+async function keepIfPossible(
+  deps: BackupDeps,
+  writer: StandbyWriter,
+  manifest: Manifest,
+  rests: readonly Rest[],
+): Promise<void> {
+  try {
+    await (await KeptArchive.of(deps, writer)).keep(manifest, rests);
+  } catch (error) {
+    if (error instanceof OvertakenError || !(isPassing(error) || VarveError.is(error))) throw error;
+    deps.warn(`if this promotion is interrupted, it needs its backup: ${(error as Error).message}`);
+  }
+}
+
 /** It also leases the standby's own backup, to fall back on when the follower has let go of it. */
 async function chooseBackup(
-  { archive }: BackupDeps,
+  { archive, cluster }: BackupDeps,
   standby: Standby,
   { backup, isDryRun }: RestoreOptions,
   lease: ReadLeases,
 ): Promise<string> {
-  const ids = await archive.someIds();
+  const ids = await archive.someIds().catch((error: Error) => {
+    if (standby.backup === '' || error instanceof RotatedKeyError || cluster.signal?.aborted)
+      throw error;
+    throw new BackupError(
+      `${error.message}. If the backups are lost, ${fromStandbyAdvice(standby)}`,
+      { cause: error },
+    );
+  });
   checkNotPruned(standby, ids, backup);
   const id = backupToPromote(standby, ids.at(-1)!, backup);
   if (isDryRun) return id;
@@ -180,7 +220,7 @@ async function chooseBackup(
   return id;
 }
 
-function checkUnfinished({ isPromoted, promotion }: Standby): void {
+export function checkUnfinished({ isPromoted, promotion }: Standby): void {
   if (isPromoted)
     throw new VarveError(
       'TOPIC_ALREADY_EXISTS',

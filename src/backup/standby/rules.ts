@@ -1,6 +1,7 @@
 import { VarveError } from '../../client/errors.ts';
 import { activeStandby, type MetadataImage } from '../../metadata/image.ts';
 import type { Standby } from '../../metadata/standby.ts';
+import { utcText } from '../../model/quantities.ts';
 import { timeOf } from '../archive.ts';
 import type { Snapshot } from '../cluster.ts';
 import { BackupError, MismatchError } from '../errors.ts';
@@ -56,19 +57,23 @@ export function backupToPromote(
   return id;
 }
 
+export const fromStandbyAdvice = ({ backup }: Standby): string =>
+  `"varve backup restore --from-standby" promotes what the standby itself has, as of ${utcText(timeOf(backup))}`;
+
 /** The lease of an interrupted promotion expires, and a prune leaves only newer backups then. */
 export function checkNotPruned(
-  { backup, promotion }: Standby,
+  standby: Standby,
   ids: readonly string[],
   asked: string | undefined,
 ): void {
+  const { backup, promotion } = standby;
   const newest = ids.at(-1)!;
   if (promotion === '' || ids.includes(promotion) || newest < promotion) return;
   const canSwitch = promotion !== backup;
   if (canSwitch && asked !== undefined) return;
   const advice = canSwitch
     ? `promote the newest with --backup ${newest}`
-    : `restore the newest backup, ${newest}, into a new cluster`;
+    : `restore the newest backup, ${newest}, into a new cluster; or ${fromStandbyAdvice(standby)}`;
   throw new BackupError(
     `an interrupted promotion began with backup ${promotion}, and cannot complete because this source no longer has it (a prune may remove it after a day); if the source is right, ${advice}`,
   );

@@ -1,12 +1,19 @@
-import { activeStandby, imageRecords, type MetadataImage } from '../../metadata/image.ts';
+import {
+  activeStandby,
+  imageRecords,
+  type MetadataImage,
+  replayAll,
+} from '../../metadata/image.ts';
 import { encodeMetadataRecord, levelOf } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { firstVersionOf, thirdVersionOf } from '../../metadata/queue-record-codec.ts';
+import { standbyFilesRemoval } from '../../metadata/standby-files.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import {
   BACKUP_LEVEL,
   DEPLOYS_LEVEL,
   REPAIR_LEVEL,
+  STANDBY_FILES_LEVEL,
   STANDBY_LEVEL,
   TOPIC_KINDS_LEVEL,
 } from '../../model/features.ts';
@@ -20,7 +27,10 @@ export function dumpMetadata(image: MetadataImage, maxLevel: number): Uint8Array
       Errors.POLICY_VIOLATION,
       'this cluster is a standby, which needs version 0.4 or later of the varve command',
     );
-  const records = [...imageRecords({ ...image, degradedBrokers: new Map() })].flatMap(forBackup);
+  // An older command would take that topic for another restore.
+  const hidden = maxLevel < STANDBY_FILES_LEVEL ? standbyFilesRemoval(image) : [];
+  const shown = replayAll(image, hidden, image.position);
+  const records = [...imageRecords({ ...shown, degradedBrokers: new Map() })].flatMap(forBackup);
   const level = Math.max(maxLevel, BACKUP_LEVEL);
   return records.flatMap((record) => atLevel(record, level)).map(encodeMetadataRecord);
 }

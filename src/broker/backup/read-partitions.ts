@@ -33,7 +33,7 @@ export function ledPartition(replicas: Replicas, place: LedPartition | undefined
   const topicId = Buffer.from(place?.topicId ?? '', 'base64url');
   if (place === undefined || topicId.length === 0)
     throw new ApiError(Errors.INVALID_REQUEST, 'the request names no partition');
-  const found = replicas.findById({ ...place, topic: '', topicId, mayBeImported: true });
+  const found = replicas.findById({ ...place, topic: '', topicId, mayBeClosed: true });
   if ('refusal' in found) throw errorOf(found.refusal);
   return found.partition;
 }

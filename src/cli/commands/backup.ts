@@ -124,7 +124,13 @@ export function addBackup(program: Command, context: CommandContext): void {
   const restore = noun
     .command('restore')
     .description('fill an empty cluster, keep or promote a standby, or bring one topic back')
-    .argument('<SOURCE>', 'a folder or s3://BUCKET/PREFIX', someText)
+    .argument('[SOURCE]', 'a folder or s3://BUCKET/PREFIX', someText)
+    .addOption(
+      new Option(
+        '--from-standby',
+        'promote a standby with what it has, if the SOURCE is lost',
+      ).conflicts(['follow', 'backup', 'topic']),
+    )
     .addOption(
       new Option(
         '--follow',

@@ -5,6 +5,7 @@ import {
   type TopicImage,
 } from '../../metadata/image.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
+import { standbyFilesRemoval } from '../../metadata/standby-files.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { STANDBY_LEVEL } from '../../model/features.ts';
 import type { TopicId } from '../../model/ids.ts';
@@ -56,6 +57,8 @@ export function changeStandby(
 
 /** In the entry of the promotion, so that a repeated command never undoes what a client has done. */
 function openTopics(plan: ChangePlan): void {
+  // It has the hashes of passwords, and must never open.
+  plan.addWithoutLimit(standbyFilesRemoval(plan.image));
   plan.addWithoutLimit(
     liveTopics(plan.image).flatMap(({ topicId, restore }) =>
       restore?.isRunning ? { type: 'topic-restore', topicId, ...restore, isRunning: false } : [],

@@ -1,5 +1,11 @@
+import type { BackupDeps } from '../../../backup/copies.ts';
 import type { Manifest } from '../../../backup/manifest.ts';
-import { type Plan, restoreBackup } from '../../../backup/restore.ts';
+import {
+  type Plan,
+  promoteFromStandby,
+  type Restored,
+  restoreBackup,
+} from '../../../backup/restore.ts';
 import { followBackups } from '../../../backup/standby/follow.ts';
 import { delay } from '../../../env/abortable.ts';
 import { counted } from '../../../model/quantities.ts';
@@ -9,11 +15,12 @@ import type { ConnectionOptions } from '../../cluster/connection.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { formatBytes } from '../../output/progress.ts';
-import { type Options, untilStopped, withCluster } from './backup.ts';
+import { type Options, untilStopped, withCluster, withoutArchive } from './backup.ts';
 import { planText } from './restore-plan-text.ts';
 
 export interface RestoreOptions extends Options, ConnectionOptions {
   readonly follow?: boolean;
+  readonly fromStandby?: boolean;
   readonly backup?: string;
   readonly topic?: string;
   readonly as?: string;
@@ -34,12 +41,14 @@ const REMINDER_MS = 3_600_000;
 
 /** `varve backup restore` */
 export function restore(
-  place: string,
+  place: string | undefined,
   options: RestoreOptions,
   context: CommandContext,
 ): Promise<void> {
   checkFlags(options);
-  if (options.follow) return follow(place, options, context);
+  if (place === undefined && !options.fromStandby)
+    throw new CommandError(ExitCode.usage, "missing required argument 'SOURCE'");
+  if (options.follow) return follow(place!, options, context);
   const { topic, as, dryRun = false } = options;
   const wanted = {
     ...options,
@@ -50,32 +59,42 @@ export function restore(
     keepsProgress: options.keepProgress,
     isDryRun: dryRun,
   };
-  return withCluster(place, options, context, async (deps) => {
+  const run = async (
+    deps: Omit<BackupDeps, 'archive'>,
+    start: (show: (plan: Plan) => Promise<void>) => Promise<Restored>,
+  ) => {
     let hasBegun = false;
     const show = async (plan: Plan): Promise<void> => {
       hasBegun = !dryRun;
       if (context.errors.isTerminal) context.errors.tell('\r\u001b[K');
       if (!options.json) await context.output.write(planText(plan, context.env.clock.wallMs()));
     };
-    const { manifest, topics, plan } = await restoreBackup(deps, wanted, show).catch(
-      (error: unknown) => {
-        if (hasBegun && context.signal.aborted) deps.warn(INTERRUPTED);
-        return explainDamage(error);
-      },
-    );
+    const { manifest, topics, plan } = await start(show).catch((error: unknown) => {
+      if (hasBegun && context.signal.aborted) deps.warn(INTERRUPTED);
+      return explainDamage(error);
+    });
     const { id, timeMs } = manifest;
     const copiedBytes = deps.transfer.doneBytes;
     const json = { id, timeMs, topics, copiedBytes, dryRun, plan };
     if (dryRun) return { json, text: 'this was a dry run, and nothing is changed\n' };
     const what = topic === undefined ? 'the cluster' : `topic ${as ?? topic}`;
     if (topic === undefined)
-      deps.warn(`this is a new cluster, so its backups need another destination than ${place}`);
+      deps.warn(
+        `this is a new cluster, so its backups need another destination than ${place ?? 'the lost one'}`,
+      );
     const asOf = new Date(plan.asOfMs).toISOString();
     return {
       json,
       text: `${what} is ${plan.promotion ? 'promoted with' : 'restored from'} backup ${id}, as of ${asOf}: ${counted(topics.length, 'topic')}; this run copied ${formatBytes(copiedBytes)}\n`,
     };
-  });
+  };
+  return options.fromStandby
+    ? withoutArchive(options, context, (deps) =>
+        run(deps, (show) => promoteFromStandby(deps, wanted, show)),
+      )
+    : withCluster(place!, options, context, (deps) =>
+        run(deps, (show) => restoreBackup(deps, wanted, show)),
+      );
 }
 
 function follow(place: string, options: RestoreOptions, context: CommandContext): Promise<void> {

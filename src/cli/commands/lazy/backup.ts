@@ -276,11 +276,20 @@ export async function withCluster(
   context: CommandContext,
   work: (deps: BackupDeps) => Promise<CommandResult>,
 ): Promise<void> {
+  const { archive } = await open(place, options, context);
+  await withoutArchive(options, context, (deps) => work({ ...deps, archive }));
+}
+
+export async function withoutArchive(
+  options: Options & ConnectionOptions,
+  context: CommandContext,
+  work: (deps: Omit<BackupDeps, 'archive'>) => Promise<CommandResult>,
+): Promise<void> {
   const { env, signal } = context;
-  const { archive, warn } = await open(place, options, context);
+  const warn = warningsTo(context.errors);
   const transfer = new Transfer(env, options.rate);
   await withClient(context, options, async (client) => {
-    const deps = { cluster: new Cluster(client, env, signal, warn), archive, transfer, warn };
+    const deps = { cluster: new Cluster(client, env, signal, warn), transfer, warn };
     await printResult(context, options, await showing(transfer, context, () => work(deps)));
   });
 }

@@ -124,7 +124,8 @@ test('records that only the standby has compacted come back when compaction is s
 });
 
 test('an erased key leaves the events, snapshots and dead letters of a standby', async () => {
-  const { original, standby, sync } = await twoSites();
+  const settings = { 'log.cleaner.backoff.ms': '500', 'log.retention.check.interval.ms': '1000' };
+  const { original, standby, sync } = await twoSites({}, { settings });
   const { run, admin, client } = original;
   await run(admin.createEventStore('s', { snapshots: true }));
   await run(admin.createQueue('q', { topics: ['s'] }));

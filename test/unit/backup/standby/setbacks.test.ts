@@ -41,9 +41,10 @@ test('a backup that lacks a merged file of old offsets is not begun', async () =
 });
 
 test.for(['follower', 'promotion'])(
-  'after half a backup, a %s also checks the merged files of the other half',
+  'after half a backup, a %s loses nothing to a missing merged file of the other half',
   async (next) => {
-    const { original, standby, follow, backUp, backUpLate, promote } = await continuous();
+    const { original, standby, follow, backUp, backUpLate, promote, promoteAlone } =
+      await continuous();
     await backUp();
     await follow();
     await original.send('t', ['k=1']);
@@ -53,9 +54,15 @@ test.for(['follower', 'promotion'])(
       if (imageOf(standby).standby?.backup === backup) follower.abort();
     });
     expect(await follower.next()).toBe('stopped');
-    await backUpLate();
-    if (next === 'follower') await follow();
-    else await expect(standby.restore()).rejects.toThrow('is missing');
+    const late = await backUpLate();
+    if (next === 'follower') {
+      // It has kept those records, and so does without their new file.
+      await follow();
+      await late.deliver();
+      expect((await promoteAlone()).records['t']).toEqual(['0:k=1']);
+      return;
+    }
+    await expect(standby.restore()).rejects.toThrow('is missing');
     expect((await promote({ backup })).records['t']).toEqual(['0:k=1']);
   },
 );

@@ -1,10 +1,14 @@
 import { expect } from 'vitest';
 import { Archive } from '../../../../src/backup/archive.ts';
 import { Cluster } from '../../../../src/backup/cluster.ts';
-import { type RestoreOptions, restoreBackup } from '../../../../src/backup/restore.ts';
+import {
+  promoteFromStandby,
+  type RestoreOptions,
+  restoreBackup,
+} from '../../../../src/backup/restore.ts';
 import { type FollowOptions, followBackups } from '../../../../src/backup/standby/follow.ts';
 import type { Client } from '../../../../src/client/api/client.ts';
-import { COORDINATOR_TOPICS, topicsByName } from '../../../../src/metadata/image.ts';
+import { hasReservedPrefix, topicByName, topicsByName } from '../../../../src/metadata/image.ts';
 import { anotherClient, type ClusterOptions } from '../../../support/client-world.ts';
 import { type BackupWorld, backupWorld, strings } from '../backup-world.ts';
 import { drain, offsetsOf } from '../restore/readers.ts';
@@ -20,7 +24,7 @@ export const imageOf = ({ cluster }: BackupWorld) =>
   cluster.servers.node(1).server!.broker.services.replicas.image;
 
 export const topicsOf = (world: BackupWorld) =>
-  topicsByName(imageOf(world)).filter(({ name }) => !COORDINATOR_TOPICS.has(name));
+  topicsByName(imageOf(world)).filter(({ name }) => !hasReservedPrefix(name));
 
 /** Runs `--follow` whenever the time of that world passes. */
 export function startFollower(world: BackupWorld, client: Client, options: FollowOptions = {}) {
@@ -94,14 +98,24 @@ export async function twoSites(options: ClusterOptions = {}, ofStandby: ClusterO
     /** Promotes, and compares all that clients can read with a plain restore of that backup. */
     async promote(own: RestoreOptions = {}) {
       const { plan, copied } = await standby.restore(own);
-      const plain = await original.another({ seed: 3, settings: SETTINGS });
-      await plain.restore({ ...own, backup: plan.backup });
-      const state = await readableState(standby);
-      expect(state).toEqual(await readableState(plain));
-      expect(standby.cluster.errors).toEqual([]);
-      return { ...state, plan, copied };
+      return { ...(await compare(plan, own)), copied };
+    },
+    /** The same, without the destination. */
+    async promoteAlone() {
+      const { archive: _, ...deps } = standby.depsOf(standby.client);
+      return await compare((await standby.run(promoteFromStandby(deps, {}))).plan);
     },
   };
+
+  async function compare(plan, own: RestoreOptions = {}) {
+    expect(topicByName(imageOf(standby), '__standby_files')).toBeUndefined();
+    const plain = await original.another({ seed: 3, settings: SETTINGS });
+    await plain.restore({ ...own, backup: plan.backup });
+    const state = await readableState(standby);
+    expect(state).toEqual(await readableState(plain));
+    expect(standby.cluster.errors).toEqual([]);
+    return { ...state, plan };
+  }
 }
 
 export type TwoSites = Awaited<ReturnType<typeof twoSites>>;

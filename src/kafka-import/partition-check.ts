@@ -91,8 +91,9 @@ export class PartitionCheck implements Reader {
       return { varve: splitBatches(batches), tombstonesFrom };
     } catch (error) {
       // The log start has moved meanwhile, or a new leader has yet to raise its high watermark.
-      const hasMoved = VarveError.is(error) && error.code === 'OFFSET_OUT_OF_RANGE';
-      throw hasMoved ? new StaleError(error.message) : error;
+      if (!VarveError.is(error) || error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
+      await this.copy.findStart();
+      throw new StaleError(error.message);
     }
   }
 

@@ -1,6 +1,12 @@
 import type { Cluster } from '../backup/cluster.ts';
-import { appendPaced, type ClosedTopic, joined } from '../backup/restore/fill-partition.ts';
+import {
+  appendPaced,
+  type ClosedTopic,
+  callLeader,
+  joined,
+} from '../backup/restore/fill-partition.ts';
 import { partitionName } from '../model/ids.ts';
+import { backupMethods } from '../rpc/api/services.ts';
 import { type Converted, convert, emptyBatches, hasHoles } from './convert.ts';
 import type { KafkaPartition } from './source/kafka.ts';
 import { copyAnew, type Fetched, type Reader, type Span } from './source/read-logs.ts';
@@ -60,7 +66,12 @@ export class PartitionCopy implements Reader {
       this.#cluster.warnOnce(
         `Kafka has deleted records of ${this.target.name} before they were copied; the copy begins where Kafka's log begins`,
       );
-    this.span = span;
+    // Kafka stores its log starts only once a minute, so a crash can move them back.
+    if (span.start < this.#start)
+      this.#cluster.warnOnce(
+        `Kafka has deleted records of ${this.target.name}, and has them again; they stay deleted in the copy`,
+      );
+    this.span = { ...span, start: Math.max(span.start, this.#start) };
     this.#spanMs = askedMs;
   }
 
@@ -92,6 +103,15 @@ export class PartitionCopy implements Reader {
   async refresh(): Promise<void> {
     await this.#send([], this.end);
     this.safeEnd = this.end;
+  }
+
+  /** Asks Varve where the log starts, as an earlier run may have moved that. */
+  async findStart(): Promise<void> {
+    const [{ target }, { partition }] = [this, this.place];
+    const place = { topicId: target.topicId, partition, leaderEpoch: -1 };
+    const query = { partitions: [{ place, copiedTo: 0 }], cutId: '' };
+    const ends = await callLeader(this.#cluster, target, partition, backupMethods.findEnds, query);
+    this.#start = Math.max(this.#start, ends.partitions[0]!.startOffset);
   }
 
   /** False if the log did not end where this run thought. */

@@ -220,6 +220,18 @@ test('retention that overtakes the copy moves its start, with a warning', async 
   expect(await world.expectEqual()).toMatchObject([{ offset: 3 }]);
 });
 
+test('a log start that Kafka forgets in a crash does not hold up the verification', async () => {
+  const world = await importWorld();
+  await world.send('a=1', 'b=2', 'c=3');
+  world.proxy.edits.ListOffsets = ({ topics }, request) => {
+    if (request.topics[0].partitions[0].timestamp === -2) topics[0].partitions[0].offset = 2;
+  };
+  await world.copy();
+  delete world.proxy.edits.ListOffsets;
+  expect((await world.finish()).stderr).toContain('Kafka has deleted records of t, and has them');
+  expect(await keysOf(world.client)).toEqual(['c']);
+});
+
 test('a topic that is created again in Kafka stops the run, and the next', async () => {
   const world = await importWorld();
   await world.send('a=1');

@@ -8,7 +8,7 @@ import type { Workspace } from '../run/workspace.ts';
 import type { SystemName } from '../scenario.ts';
 import type { Measures, System } from '../system.ts';
 import { type Certificate, listeningHost } from '../zones.ts';
-import { installKafka, KafkaJvm } from './kafka-jvm.ts';
+import { installKafka, KafkaJvm, type KafkaPrograms } from './kafka-jvm.ts';
 import { JavaLoad, type KafkaLoad } from './kafka-load.ts';
 
 /**
@@ -43,8 +43,9 @@ export class Kafka implements System, Driver {
     return this;
   }
 
-  async prepare(): Promise<void> {
-    this.#jvm = new KafkaJvm(this.#workspace, installKafka());
+  /** @param programs the jars of its servers */
+  async prepare(programs: KafkaPrograms = installKafka()): Promise<void> {
+    this.#jvm = new KafkaJvm(this.#workspace, programs);
     this.#load.prepare();
   }
 

@@ -10,6 +10,7 @@ import { DEGRADED_PARTS, runDegraded } from './degraded.ts';
 import { distanceMeasures } from './distance.ts';
 import { failover } from './failover.ts';
 import { runIdle } from './idle.ts';
+import { runImport } from './import/main.ts';
 import { runJobs } from './jobs.ts';
 import { runKeyIndex } from './key-index.ts';
 import { runManyGroups } from './many-groups.ts';
@@ -31,7 +32,7 @@ import { compareVersions } from './versions.ts';
 import { WAITING_PARTS, waitingMeasures } from './waiting.ts';
 import { loopback, NamespaceWires } from './wires.ts';
 
-const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | degraded [PART… --rounds 5 --minutes 10 --compare COMMIT] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | repair [--gib 2] | planning | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART… --percent 100] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | tiers [GB… --rounds 3 --compare COMMIT] | distance [MS… --rounds 3 --compare COMMIT] | costs [PART… --rounds 3 --compare COMMIT] | waiting [PART… --rounds 1 --percent 100 --compare COMMIT] | memory [KIND… --mib 512 --percent 100] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
+const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | degraded [PART… --rounds 5 --minutes 10 --compare COMMIT] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | repair [--gib 2] | planning | backup [--gib 2 --rounds 10] | import [--gib 2 --replicas 3 --skip-mirror] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART… --percent 100] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | tiers [GB… --rounds 3 --compare COMMIT] | distance [MS… --rounds 3 --compare COMMIT] | costs [PART… --rounds 3 --compare COMMIT] | waiting [PART… --rounds 1 --percent 100 --compare COMMIT] | memory [KIND… --mib 512 --percent 100] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
   records   kills, freezes, cuts off and restarts each node in turn, and kills all at once, each --rounds times; how long partitions take no record, and are any lost
@@ -54,6 +55,7 @@ const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--roun
   repair    without a command and under load: replaces all three disks, grows to six nodes, and kills one for good
   planning  the CPU and the slices of repair's decisions, for 100 simulated brokers with 100,000 partitions
   backup    backs up one node and restores it; speed beside a plain copy, and memory; then how long a cut holds producers, which --gib 0 measures alone
+  import    moves a topic out of Apache Kafka with MirrorMaker and with the import; rates, memory, verification and downtime
   tiers     with so many GB in MinIO (1 and 10): a cold replay beside a download, a producer beside it, memory, and a new disk
             also the CPU for a topic without tiers, beside nodes without a bucket, or those of --compare
   distance  with round trips of so many ms (0, 30 and 100): the rates of producing, consuming, replicating and copying
@@ -77,6 +79,7 @@ const MEASURES = [
   'repair',
   'planning',
   'backup',
+  'import',
   'groups',
   'keys',
   'copy',
@@ -109,6 +112,8 @@ async function main(): Promise<number> {
       percent: { type: 'string', default: '100' },
       mib: { type: 'string', default: '512' },
       gib: { type: 'string', default: '2' },
+      replicas: { type: 'string', default: '3' },
+      'skip-mirror': { type: 'boolean', default: false },
     },
   });
   const [what = '', ...loads] = positionals;
@@ -142,6 +147,12 @@ async function main(): Promise<number> {
     if (what === 'memory')
       return await runMemory(folder, loads, Number(values.mib), Number(values.percent) / 100);
     if (what === 'repair') return await runRepair(folder, Number(values.gib));
+    if (what === 'import')
+      return await runImport({
+        gib: Number(values.gib),
+        replicas: Number(values.replicas),
+        skipsMirror: values['skip-mirror'],
+      });
     if (what === 'planning') return await runPlanning();
     if (what === 'idle') return await runIdle(folder, values.compare);
     if (what === 'tiers')

@@ -27,6 +27,7 @@ import { exchangeSuite } from './kafka/disk/exchange-suite.ts';
 import { eventStoreSuite } from './kafka/event-store.ts';
 import { kafkaGoSuite } from './kafka/go/suite.ts';
 import { groupRulesSuite } from './kafka/group-rules/suite.ts';
+import { runKafkaImport } from './kafka/import/suite.ts';
 import { partitionerSuite } from './kafka/partitioners.ts';
 import { recordErrorSuite } from './kafka/record-errors.ts';
 import { schemaSuite } from './kafka/schemas.ts';
@@ -131,6 +132,7 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     access: of(accessSuite),
     'fetch-sessions': of(fetchSessionSuite),
     'beside-kafka': of(besideKafkaSuite),
+    'kafka-import': runKafkaImport,
     cluster: of(clusterSuite),
     'event-store': of(eventStoreSuite),
     'copied-store': of(copiedStoreSuite),
@@ -169,6 +171,7 @@ export const LONG: readonly string[] = [
   'shop-deploys',
   'copy',
   'beside-kafka',
+  'kafka-import',
   'event-store',
   'share-cluster',
   'transactions-cluster',

@@ -71,7 +71,12 @@ test('growth ends even, with few more copies than the fewest possible', () =>
         ) +
         1,
     );
-    if (isFlat) expect(Math.max(...after.map(spread))).toBeLessThanOrEqual(1);
+    // Where nodes share machines, it can take two moves to improve a topic, and a plan sees only one.
+    const isShared =
+      new Set([...model.nodes.values()].map(({ machine }) => machine)).size < model.nodes.size;
+    if (isFlat)
+      for (const [at, counts] of after.entries())
+        expect(spread(counts)).toBeLessThanOrEqual(isShared && at > 0 ? 2 : 1);
     expect(model.weaknesses().map(({ kind }) => kind)).not.toContain('replicas-together');
   }));
 

@@ -7,6 +7,8 @@
 #   FOLDER/authorities/  the keys that sign; keep them away from the nodes
 #
 # Nodes and clients have different authorities, so that no client can pose as a node.
+#
+# With ROTATE=nodes or ROTATE=clients, each run takes one of the three steps that replace that authority.
 set -euf
 
 if [ $# -lt 2 ]; then
@@ -32,15 +34,39 @@ new() {
   openssl req -x509 -config /dev/null -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc "$@"
 }
 
+authority() {
+  new -subj "/CN=Varve $1 $(openssl rand -hex 4)" -days 3650 -keyout "authorities/$2.key" -out "authorities/$2.crt" \
+    -addext basicConstraints=critical,CA:TRUE -addext keyUsage=critical,keyCertSign
+}
+
+ca=authorities/${ROTATE:-}
+if [ -z "${ROTATE:-}" ]; then :
+elif [ ! -f "$ca.crt" ]; then
+  echo "ROTATE must be nodes or clients, in a folder that has its authorities" >&2
+  exit 2
+elif [ -f "$ca.old.crt" ]; then
+  rm "$ca.old.crt"
+  echo "step 3 of 3: the old authority is no longer trusted. Hand the files out."
+elif [ -f "$ca.new.crt" ]; then
+  mv "$ca.crt" "$ca.old.crt"
+  mv "$ca.new.crt" "$ca.crt"
+  mv "$ca.new.key" "$ca.key"
+  echo "step 2 of 3: the new authority signs. Hand the files out to all before the next run."
+else
+  authority "$ROTATE" "$ROTATE.new"
+  echo "step 1 of 3: the new authority is trusted, too. Hand the files out to all before the next run."
+fi
+
 issue() {
   name=$1 ca=authorities/$2
-  [ -f "$ca.crt" ] || new -subj "/CN=Varve $2" -days 3650 -keyout "$ca.key" -out "$ca.crt" \
-    -addext basicConstraints=critical,CA:TRUE -addext keyUsage=critical,keyCertSign
+  [ -f "$ca.crt" ] || authority "$2" "$2"
   shift 2
   mkdir -p "$name"
   new -subj "/CN=varve-$name" -days "${DAYS:-365}" -CA "$ca.crt" -CAkey "$ca.key" \
     -keyout "$name/tls.key" -out "$name/tls.crt" "$@"
-  cp "$ca.crt" "$name/ca.crt"
+  for each in "$ca.crt" "$ca.new.crt" "$ca.old.crt"; do
+    [ ! -f "$each" ] || cat "$each"
+  done >"$name/ca.crt"
 }
 
 issue peer nodes -addext extendedKeyUsage=serverAuth,clientAuth -addext "subjectAltName=$names"

@@ -102,6 +102,8 @@ export interface BrokerDeps extends Pick<TierDeps, 'tierConfig' | 'remoteStore'>
   /** The controller fences a broker that has sent no heartbeat for this long. */
   readonly sessionTimeoutMs: number;
   readonly pauseStats: PauseStats;
+  /** The peers with which TLS fails, each with the reason. */
+  readonly failedHandshakes?: () => ReadonlyMap<NodeId, string>;
   /** What automatic repair does or cannot do. Empty unless this node is the active controller. */
   repairFindings(): Promise<readonly Finding[]>;
   /** All settings of the node, for clients that ask for them. */

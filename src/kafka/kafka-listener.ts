@@ -1,12 +1,9 @@
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
-import {
-  createServer as createTlsServer,
-  type SecureContextOptions,
-  type TLSSocket,
-} from 'node:tls';
+import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import { type Address, formatAddress, parseAddress } from '../rpc/address.ts';
 import { ConnectionLimits } from '../rpc/grpc/connection-limits.ts';
 import { awaitFirstBytes } from '../rpc/tls/first-byte.ts';
+import { followRenewals, secureContextOf } from '../rpc/tls/renewals.ts';
 import type { TlsConnections } from '../rpc/tls/tls-connections.ts';
 import { type TlsError, tlsRefusal } from '../rpc/tls/tls-refusal.ts';
 import type { Connection } from './connection.ts';
@@ -218,15 +215,9 @@ function tlsServerOf(
     if (reason) onRefused('TLS handshake', socket.remoteAddress ?? 'unknown', reason);
     socket.destroy();
   });
-  tls.whenRenewed?.(() => server.setSecureContext(secureContextOf(tls)));
+  followRenewals(server, tls);
   return server;
 }
-
-const secureContextOf = ({ cert, key, ca }: ListenerTls): SecureContextOptions => ({
-  cert: Buffer.from(cert),
-  key: Buffer.from(key),
-  ...(ca === undefined ? {} : { ca: Buffer.from(ca) }),
-});
 
 class SocketWire implements Wire {
   readonly #socket: Socket;

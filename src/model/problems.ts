@@ -24,6 +24,7 @@ const kindsOfFaults = {
   'disk-full': 'critical',
   'disk-stalled': 'critical',
   'disk-failing': 'error',
+  'handshake-failed': 'error',
   'replica-stopped': 'error',
   'under-replicated': 'error',
   'broker-down': 'warning',

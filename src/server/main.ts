@@ -37,6 +37,8 @@ export interface StartServerOptions {
    * signal's reason.
    */
   readonly signal?: AbortSignal;
+  /** Is called when the start begins. A node may wait for its peers because of its certificates. */
+  readonly onStarting?: (node: Pick<RunningServer, 'renewCertificates'>) => void;
 }
 
 /** A node that serves. */
@@ -90,6 +92,7 @@ export async function startServer(options: StartServerOptions): Promise<RunningS
       dataDir: resolve(options.dataDir),
       settings: await fitOpenFiles(fitted, logger),
       ioThreads: ioThreads(),
+      onStarting: options.onStarting,
       ...(options.signal === undefined ? {} : { signal: options.signal }),
     },
     {

@@ -70,6 +70,7 @@ export interface ServerOptions {
    * over. The caller stops the timers, the disk and the transport that it gave to the node.
    */
   readonly killed?: AbortSignal;
+  readonly onStarting?: ((server: Pick<Server, 'renewCertificates'>) => void) | undefined;
 }
 
 /** The components of a server beside its settings. Tests and simulations give their own. */
@@ -172,6 +173,7 @@ export class Server {
       deps.logger.warn({ warning }, 'settings do not go together');
     }
     const server = new Server(config, options.settings, deps);
+    options.onStarting?.({ renewCertificates: () => server.renewCertificates() });
     const { signal } = options;
     const end = (): void => {
       server.#endStart();
@@ -337,6 +339,7 @@ export class Server {
         quorum: metadata.controller,
         metadata: replica,
         events: metadata.events,
+        failedHandshakes: () => this.#peers?.failedHandshakes ?? new Map(),
         repairFindings: () => metadata.repairFindings(),
         logs,
         stateBudget,

@@ -91,6 +91,13 @@ groups:
         annotations:
           summary: "The certificate in {{ $labels.settings }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
 
+      - alert: VarveAuthorityExpiring
+        expr: varve_server_authority_expiry_seconds - time() < 28 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A certificate authority in {{ $labels.settings }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+
   - name: varve-disks
     rules:
       - alert: VarveMemoryLow

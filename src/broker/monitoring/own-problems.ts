@@ -18,7 +18,8 @@ import { type Coordinators, whyShardStopped } from './stopped-shards.ts';
 
 const SLOW_DISK_MS = 1_000;
 
-type Services = Coordinators & Pick<BrokerServices, 'nodeId' | 'logs' | 'replicas' | 'pauseStats'>;
+type Services = Coordinators &
+  Pick<BrokerServices, 'nodeId' | 'logs' | 'replicas' | 'pauseStats' | 'failedHandshakes'>;
 
 /** What is wrong with one replica. Replicas with the same cause make one problem. */
 interface Finding extends Advice {
@@ -67,7 +68,16 @@ export function ownWaits(
 const nameForRights = ({ replicas }: Services, { topicId, topicPartition }: Partition): string =>
   replicas.image.topics.get(topicId)?.deletion?.name ?? topicPartition.topic;
 
-function* ofProcess({ nodeId, pauseStats }: Services): Iterable<Problem> {
+function* ofProcess({ nodeId, pauseStats, failedHandshakes }: Services): Iterable<Problem> {
+  for (const [reason, peers] of Map.groupBy(failedHandshakes?.() ?? [], ([, text]) => text)) {
+    const peerIds = peers.map(([id]) => id).sort((a, b) => a - b);
+    yield problem('handshake-failed', {
+      cause: `the TLS handshake of node ${nodeId} with ${nodesText(peerIds)} fails (${reason})`,
+      nextStep:
+        'give each node a current certificate, and a peer.tls.ca.file with the authorities of all, then send SIGHUP',
+      nodeIds: [nodeId, ...peerIds],
+    });
+  }
   if (pauseStats.isStarved)
     yield problem('broker-starved', {
       cause: `node ${nodeId} has paused again and again in the last minute, which delays clients and failovers`,

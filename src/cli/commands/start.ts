@@ -52,15 +52,21 @@ type StartOptions = OptionsOf<typeof startCommand>;
 export function addStart(program: Command, context: CommandContext): void {
   startCommand(program).action(async (options) => {
     const { signal } = context;
+    let node: Pick<RunningServer, 'renewCertificates'> | undefined;
+    // First, as SIGHUP would end the process, and the start may wait for other nodes for long.
+    context.onHangup(() => void node?.renewCertificates());
+    const onStarting = (starting: typeof node): void => {
+      node = starting;
+    };
     const { commandLogger } = await import('../output/command-logger.ts');
     const logger = commandLogger(context, 'info', options.json);
     const { given: shared, warnings } = await orBadConfig(readSettings(options, context));
     for (const warning of warnings) logger.warn({ warning }, 'a variable is ignored');
     const { dataDir, given } = await orBadConfig(placeNode(options, shared, context, logger));
     const server = await orBadConfig(
-      context.startServer({ dataDir, settings: given, logger, signal }),
+      context.startServer({ dataDir, settings: given, logger, signal, onStarting }),
     );
-    context.onHangup(() => void server.renewCertificates());
+    node = server;
     try {
       await announce(server, { ...options, dataDir: resolve(dataDir) }, given, context);
       // The signal may have fired while the server started.

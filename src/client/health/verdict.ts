@@ -24,7 +24,19 @@ export function findProblems(facts: HealthFacts): Problem[] {
   const rank = ({ severity }: Problem): number => severities.indexOf(severity);
   return [ofBrokers, ofPartitions, ofStandby, ofTopics, ofQueues, ofTransactions, ofMissedChecks]
     .flatMap((find) => [...find(facts)])
+    .map((each) => unlessCutOff(each, facts))
     .sort((a, b) => rank(a) - rank(b));
+}
+
+/** It does not help to start a node that runs, and whose certificates cut it off. */
+function unlessCutOff(found: Problem, { reported }: HealthFacts): Problem {
+  const cutOff = reported.flatMap(({ kind, nodeIds }) =>
+    kind === 'handshake-failed' ? nodeIds : [],
+  );
+  const advisesStart = /(^|; )start /.test(found.nextStep);
+  return advisesStart && cutOff.length > 0 && found.nodeIds.every((id) => cutOff.includes(id))
+    ? { ...found, nextStep: 'the nodes run; first mend the TLS handshakes between them' }
+    : found;
 }
 
 function* ofBrokers({ survey, reported }: HealthFacts): Iterable<Problem> {

@@ -49,6 +49,7 @@ export class PeerLink {
   /** The troubles logged since the peer was last reached, so that each is logged once. */
   readonly #troubles = new Set<string>();
   #reachedAt: string | undefined;
+  #failure = '';
   #newest = new Map<RaftMessage['kind'], RaftMessage>();
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
@@ -83,6 +84,11 @@ export class PeerLink {
   /** The address at which the peer is connected; `undefined` while it is not. */
   get reachedAt(): string | undefined {
     return this.#reachedAt;
+  }
+
+  /** Why the last attempt has failed; empty while the peer is connected. */
+  get failure(): string {
+    return this.#failure;
   }
 
   /** The peer has contacted this node, so it can perhaps be reached. */
@@ -197,6 +203,7 @@ export class PeerLink {
     // Earlier failures no longer count. If the peer dies now, only the next attempt shows that.
     this.#attempts = this.#unproved++;
     this.#reachedAt = address;
+    this.#failure = '';
     this.#troubles.clear();
     this.#deps.logger.info({ peer: this.peer.id, address }, 'connected to a peer');
     const newest = this.#newest;
@@ -206,6 +213,7 @@ export class PeerLink {
   }
 
   #refused(address: string, { refusal, detail }: ExchangeResponse): void {
+    this.#failure = detail;
     // A peer that is still starting is not a problem.
     if (refusal !== Refusal.NOT_READY) {
       this.#log('a peer refuses this node', { address, reason: detail });
@@ -219,6 +227,7 @@ export class PeerLink {
   #ended(address: string, { message, isRefused }: RpcStatus): void {
     const what = this.#isAccepted ? 'the connection to a peer was lost' : 'a peer is not reached';
     this.#log(what, { address }, { reason: message });
+    this.#failure = message;
     this.#lost();
     this.#connectLater();
     if (isRefused === true) this.#deps.gone(address);

@@ -1,5 +1,4 @@
 import { isIPv4, type Socket } from 'node:net';
-import type { SecureContextOptions } from 'node:tls';
 import type {
   Metadata,
   Responder,
@@ -22,6 +21,7 @@ import { CallDemultiplexer } from '../multiplex/call-demultiplexer.ts';
 import { streamPathOf } from '../multiplex/frequent-calls.ts';
 import { toBuffer, toBytes } from '../plain-bytes.ts';
 import { awaitFirstBytes } from '../tls/first-byte.ts';
+import { followRenewals } from '../tls/renewals.ts';
 import type {
   Admitted,
   CallLimits,
@@ -136,7 +136,8 @@ class GrpcListener implements Listener {
         awaitFirstBytes(server, { ...options, onPlain, protocol: 'grpc' }, env.timers);
       this.#guard.watch(server);
       server.prependListener('stream', takeAuthorization);
-      options.tls?.whenRenewed?.(() => server.setSecureContext?.(secureContextOf(options.tls!)));
+      if (options.tls && server.setSecureContext)
+        followRenewals(server as Required<typeof server>, options.tls);
     });
     if (!isSetUp) {
       env.reportUnexpected(
@@ -460,12 +461,6 @@ const both = (first: () => void, second: () => void) => (): void => {
 const serviceOf = (path: string): string => path.split('/')[1]!;
 const limitOf = (error: ProtocolError): string =>
   error === Errors.REQUEST_TOO_LARGE ? 'grpc.message.max.bytes' : 'queued.max.request.bytes';
-
-export const secureContextOf = ({ ca, cert, key }: TlsOptions): SecureContextOptions => ({
-  ...(ca === undefined ? {} : { ca: toBuffer(ca) }),
-  ...(cert === undefined ? {} : { cert: toBuffer(cert) }),
-  ...(key === undefined ? {} : { key: toBuffer(key) }),
-});
 
 function serverCredentials(tls: TlsOptions | undefined): ServerCredentials {
   const { ServerCredentials } = checkedGrpcLibrary();

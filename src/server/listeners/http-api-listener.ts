@@ -5,8 +5,8 @@ import type { Timers } from '../../env/ports.ts';
 import { HttpApi, type HttpApiDeps } from '../../http/http-api.ts';
 import { type HttpApiConfig, httpApiSettings } from '../../http/http-config.ts';
 import { ConnectionLimits } from '../../rpc/grpc/connection-limits.ts';
-import { secureContextOf } from '../../rpc/grpc/grpc-listener.ts';
 import { awaitFirstBytes } from '../../rpc/tls/first-byte.ts';
+import { followRenewals, secureContextOf } from '../../rpc/tls/renewals.ts';
 import { tlsRefusal } from '../../rpc/tls/tls-refusal.ts';
 import type { ListenOptions } from '../../rpc/transport.ts';
 import { bind, MAX_HEADER_BYTES } from './http.ts';
@@ -76,7 +76,7 @@ function createServer(options: ListenOptions, timers: Timers): Server {
     requestCert: tls.ca !== undefined,
     rejectUnauthorized: options.isCertificateOptional !== true,
   });
-  tls.whenRenewed?.(() => server.setSecureContext(secureContextOf(tls)));
+  followRenewals(server, tls);
   server.prependListener('tlsClientError', (error, socket) => {
     const reason = tlsRefusal(error, socket);
     if (reason) options.onRefused('TLS handshake', socket.remoteAddress ?? '', reason);

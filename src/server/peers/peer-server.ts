@@ -42,6 +42,8 @@ import {
 import { serveReplicas } from '../../replication/replica-network.ts';
 import { HandlerTable } from '../../rpc/method.ts';
 import { NodeChannels } from '../../rpc/node-channels.ts';
+import { whenAuthorityRemoved } from '../../rpc/tls/renewals.ts';
+import { handshakeFailureIn } from '../../rpc/tls/tls-refusal.ts';
 import {
   type CallLimits,
   type Listener,
@@ -168,6 +170,7 @@ export class PeerServer {
         processInService: (id) => this.#image()?.brokers.get(id)?.incarnationId,
       },
     );
+    if (tls !== undefined) whenAuthorityRemoved(tls, () => this.#peers.reconnect());
     this.#bootstrap = new Bootstrap(
       { ...own, clusterId, voters },
       {
@@ -195,6 +198,16 @@ export class PeerServer {
 
   get connectionCount(): number {
     return this.#listener?.connectionCount ?? 0;
+  }
+
+  /** The peers that run, and with which TLS fails, each with the reason. */
+  get failedHandshakes(): Map<NodeId, string> {
+    return new Map(
+      this.#peers.failures.flatMap(([id, failure]) => {
+        const reason = handshakeFailureIn(failure);
+        return reason === undefined ? [] : [[id, reason]];
+      }),
+    );
   }
 
   /** Reasons that keep this node from taking part in its cluster; empty if none is known. */

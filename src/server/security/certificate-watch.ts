@@ -2,7 +2,7 @@ import { PeriodicTask } from '../../env/periodic-task.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
 import { unskippedMs } from '../../env/test-time.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import type { Gauge, Metrics } from '../../telemetry/metrics.ts';
+import type { Family, Gauge, Metrics } from '../../telemetry/metrics.ts';
 import type { Certificates } from './tls-files.ts';
 
 /** How often the files are read again. */
@@ -31,12 +31,18 @@ export class CertificateWatch {
   readonly #deps: CertificateWatchDeps;
   readonly #watched: readonly Watched[];
   readonly #task: PeriodicTask;
+  readonly #authorityExpiry: Family<Gauge>;
 
   constructor(all: readonly Certificates[], deps: CertificateWatchDeps) {
     this.#deps = deps;
     const expiry = deps.metrics.gauge(
       'varve_server_certificate_expiry_seconds',
       'When the certificate of a listener expires, in seconds since 1970.',
+      ['settings'],
+    );
+    this.#authorityExpiry = deps.metrics.gauge(
+      'varve_server_authority_expiry_seconds',
+      'When the first authority expires that a listener trusts or has in its chain, in seconds since 1970; +Inf without one.',
       ['settings'],
     );
     this.#watched = all.map((certificates) => ({
@@ -85,15 +91,21 @@ export class CertificateWatch {
   }
 
   #tellOfExpiry(watched: Watched): void {
-    const { expiresMs, settings } = watched.certificates;
+    const { logger, clock } = this.#deps;
+    const { expiresMs, authorityExpiresMs, settings } = watched.certificates;
     watched.expiry.set(expiresMs / 1000);
-    const nowMs = unskippedMs(this.#deps.clock);
-    const leftMs = expiresMs - nowMs;
-    if (leftMs > WARNING_DAYS * DAY_MS || nowMs - watched.warnedMs < DAY_MS) return;
-    watched.warnedMs = nowMs;
-    const expires = new Date(expiresMs).toISOString();
-    const fields = { settings: settings.prefix, file: settings.certFile, expires };
-    if (leftMs > 0) this.#deps.logger.warn(fields, 'a certificate expires soon');
-    else this.#deps.logger.error(fields, 'a certificate has expired: it is refused by others');
+    this.#authorityExpiry.labels(settings.prefix).set(authorityExpiresMs / 1000);
+    const nowMs = unskippedMs(clock);
+    if (nowMs - watched.warnedMs < DAY_MS) return;
+    for (const [what, atMs, file] of [
+      ['a certificate', expiresMs, settings.certFile],
+      ['a certificate authority', authorityExpiresMs, settings.clientCaFile || settings.certFile],
+    ] as const) {
+      if (atMs - nowMs > WARNING_DAYS * DAY_MS) continue;
+      watched.warnedMs = nowMs;
+      const fields = { settings: settings.prefix, file, expires: new Date(atMs).toISOString() };
+      if (atMs > nowMs) logger.warn(fields, `${what} expires soon`);
+      else logger.error(fields, `${what} has expired: it is refused by others`);
+    }
   }
 }

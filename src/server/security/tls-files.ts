@@ -2,6 +2,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { SettingError } from '../../config/setting.ts';
 import type { FileSystem } from '../../env/ports.ts';
 import { checkRenewal } from '../../rpc/check-renewal.ts';
+import { certificatesIn } from '../../rpc/tls/renewals.ts';
 import type { TlsOptions } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 
@@ -20,6 +21,8 @@ interface Content {
   readonly ca: Uint8Array | undefined;
   /** When the first certificate of the chain expires, in ms since 1970. */
   readonly expiresMs: number;
+  /** When the first authority expires that is in the chain, or trusted. Infinity without any. */
+  readonly authorityExpiresMs: number;
 }
 
 /**
@@ -52,6 +55,10 @@ export class Certificates {
 
   get expiresMs(): number {
     return this.#content.expiresMs;
+  }
+
+  get authorityExpiresMs(): number {
+    return this.#content.authorityExpiresMs;
   }
 
   latest(): TlsOptions {
@@ -123,7 +130,31 @@ async function readContent(
     );
   }
   if (ca !== undefined) certificateOf(ca, caKeyOf(prefix), clientCaFile);
-  return { cert, key, ca, expiresMs: Date.parse(certificate.validTo) };
+  const authorities = [
+    ...allIn(cert, `${prefix}.cert.file`, certFile).slice(1),
+    ...allIn(ca, caKeyOf(prefix), clientCaFile),
+  ];
+  const expiresMs = Date.parse(certificate.validTo);
+  return { cert, key, ca, expiresMs, authorityExpiresMs: firstExpiry(authorities) };
+}
+
+/** An authority that was issued again with the same key lasts as long as its newest certificate. */
+function firstExpiry(authorities: readonly X509Certificate[]): number {
+  const lastOf = ({ publicKey }: X509Certificate): number =>
+    Math.max(
+      ...authorities
+        .filter((each) => each.publicKey.equals(publicKey))
+        .map(({ validTo }) => Date.parse(validTo)),
+    );
+  return Math.min(...authorities.map(lastOf));
+}
+
+function allIn(pem: Uint8Array | undefined, key: string, file: string): X509Certificate[] {
+  try {
+    return certificatesIn(pem);
+  } catch (cause) {
+    throw Object.assign(new SettingError(key, `${file} holds a damaged certificate`), { cause });
+  }
 }
 
 /** A node is both server and client of its peers, so their authority has a key without `client`. */

@@ -1,5 +1,6 @@
 import { deepStrictEqual, rejects } from 'node:assert/strict';
 import {
+  appendFileSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -20,6 +21,7 @@ import {
 } from '../../../src/client/main.ts';
 import { parseAddress } from '../../../src/rpc/address.ts';
 import { backupMethods } from '../../../src/rpc/api/services.ts';
+import { issue } from '../../support/certificates.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
 import { readPage } from '../../support/examples.ts';
 import { metricsOf } from '../../support/processes.ts';
@@ -359,6 +361,12 @@ export const alertSuite: Suite<Scene> = {
       await makeCertificates(scene.folder, ['localhost'], 7);
       process.kill(scene.cluster.node(1).pid, 'SIGHUP');
       await expectAlerts(scene, ['VarveCertificateExpiring']);
+    },
+    'an authority that expires in three weeks': async (scene) => {
+      const { cert } = issue({ subject: ['CN=old'], isAuthority: true, valid: [-1, 21] });
+      appendFileSync(`${scene.folder}/peer/ca.crt`, cert);
+      process.kill(scene.cluster.node(1).pid, 'SIGHUP');
+      await expectAlerts(scene, ['VarveAuthorityExpiring']);
     },
     'a leader of the metadata that changes all the time': async (scene) => {
       await expectAlerts(scene, ['VarveFrequentElections'], (minute) =>

@@ -61,7 +61,12 @@ test('it says what it serves and stops in order at a signal, with 0', async () =
 });
 
 test('a SIGHUP makes it read its certificates again', async () => {
-  const { code, events } = await start(['--data-dir', 'data'], { onHangup: (reload) => reload() });
+  const { code, events } = await start(['--data-dir', 'data'], {
+    onHangup: (reload) => {
+      reload();
+      setImmediate(reload);
+    },
+  });
   expect({ code, events }).toEqual({
     code: 0,
     events: ['started', 'certificates renewed', 'signal', 'closed'],

@@ -1,4 +1,5 @@
-import { copyFile, mkdtemp, rm } from 'node:fs/promises';
+import { X509Certificate } from 'node:crypto';
+import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, type PeerCertificate } from 'node:tls';
@@ -11,6 +12,7 @@ import { CertificateWatch } from '../../../../src/server/security/certificate-wa
 import { readTlsFiles } from '../../../../src/server/security/tls-files.ts';
 import { silentLogger } from '../../../../src/telemetry/logger.ts';
 import { PrometheusMetrics } from '../../../../src/telemetry/prometheus-metrics.ts';
+import { issue } from '../../../support/certificates.ts';
 import { type LogLine, recordingLogger } from '../../../support/recording-logger.ts';
 
 const DAY_MS = 86_400_000;
@@ -27,8 +29,8 @@ beforeEach(async () => {
 afterEach(() => rm(folder, { recursive: true }));
 
 /** A watch whose time is `leftMs` before the certificate expires. */
-async function open(leftMs: number) {
-  const files = { certFile: own('own.crt'), keyFile: own('own.key'), clientCaFile: '' };
+async function open(leftMs: number, clientCaFile = '') {
+  const files = { certFile: own('own.crt'), keyFile: own('own.key'), clientCaFile };
   const certificates = (await readTlsFiles(
     { prefix: 'grpc.tls', ...files },
     nodeEnv().files,
@@ -51,6 +53,21 @@ async function open(leftMs: number) {
   const messages = () => lines.map(({ level, message }) => `${level}: ${message}`);
   return { certificates, watch, lines, messages, time, metrics, look: () => look!() };
 }
+
+test('of several authorities, the first to expire is told of', async () => {
+  const [soon, late] = [10, 900].map((days) =>
+    issue({ subject: ['CN=ca'], isAuthority: true, valid: [-1, days] }),
+  );
+  await writeFile(own('ca.crt'), late.cert + soon.cert);
+  const { watch, time, messages, metrics } = await open(200 * 365 * DAY_MS, own('ca.crt'));
+  time.nowMs = Date.now();
+  await watch.renew();
+  expect(messages()).toEqual(['warn: a certificate authority expires soon']);
+  const seconds = Date.parse(new X509Certificate(soon.cert).validTo) / 1000;
+  expect(await metrics.expose()).toContain(
+    `varve_server_authority_expiry_seconds{settings="grpc.tls"} ${seconds}`,
+  );
+});
 
 test('a certificate that expires is told of weeks before, once a day, and in the metrics', async () => {
   const { watch, messages, time, metrics, certificates } = await open(31 * DAY_MS);

@@ -1,4 +1,3 @@
-import { isIP } from 'node:net';
 import type { Profile } from './s3-profile.ts';
 import { StoreError } from './store.ts';
 
@@ -20,6 +19,8 @@ const OTHER_HOSTS = [
 ];
 /** With this, they go to Amazon although the profile has an endpoint. */
 const NO_ENDPOINT = 'ignore_configured_endpoint_urls';
+/** As `URL` spells them. */
+const IP_ADDRESS = /^(\[.*|[\d.]+)$/;
 const REMEDY = 'turn it off, or give the URL that you want in AWS_ENDPOINT_URL_S3';
 
 const isOn = (value: string | undefined): boolean => value?.toLowerCase() === 'true';
@@ -81,4 +82,4 @@ function domainOf(region: string): string {
 const fitsHost = (bucket: string, { protocol, hostname }: URL): boolean =>
   !/[_A-Z]/.test(bucket) &&
   !(protocol === 'https:' && bucket.includes('.')) &&
-  isIP(hostname.replace(/^\[|\]$/g, '')) === 0;
+  !IP_ADDRESS.test(hostname);

@@ -18,7 +18,7 @@ import { LagReport, reportUnread } from './lag-report.ts';
 import { type ProjectionDeps, withVersion } from './projection.ts';
 import { checkpointsOf, MissedTombstones } from './replay.ts';
 import { StoredProgress } from './stored-progress.ts';
-import { withCauses } from './transient-errors.ts';
+import { withCauses } from './wrapped-errors.ts';
 import {
   type Batch,
   describeBatch,

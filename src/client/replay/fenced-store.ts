@@ -1,7 +1,7 @@
 import type { DatabaseStore } from '../api/projection.ts';
 import type { Checkpoint } from '../api/replay.ts';
 import { argumentError, VarveError } from '../errors.ts';
-import { isNetworkError, isTransientDatabaseError } from './transient-errors.ts';
+import { isOutage, isTransientDatabaseError } from './transient-errors.ts';
 
 /** Another instance has changed the checkpoint. */
 export class Fenced extends Error {
@@ -63,7 +63,7 @@ export class FencedStore<Tx> {
     const cause = error instanceof Unreachable ? error.cause : error;
     return (
       isTransientDatabaseError(cause) ||
-      (this.#hasEverBegun && isNetworkError(cause)) ||
+      (this.#hasEverBegun && isOutage(cause)) ||
       this.#store.isTransient?.(cause) === true
     );
   }

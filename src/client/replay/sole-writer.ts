@@ -12,7 +12,7 @@ import {
 } from './database-feed.ts';
 import { type ProjectionDeps, withVersion } from './projection.ts';
 import { MissedTombstones, offsetIn } from './replay.ts';
-import { isNetworkError, isTransientDatabaseError } from './transient-errors.ts';
+import { isNetworkError, isOutage, isTransientDatabaseError } from './transient-errors.ts';
 import { type Batch, NO_RECORDS, Retry, reportRefusal, WriteRetries } from './write-retries.ts';
 
 export type SoleOptions = DatabaseProjectionOptions<Serialization, Serialization>;
@@ -27,6 +27,7 @@ export class SoleWriter implements DatabaseWriter {
   /** How far the database is. */
   #written: Checkpoint | undefined;
   #isCaughtUp = false;
+  #hasWorked = false;
 
   constructor(options: SoleOptions, deps: WriterDeps & ProjectionDeps) {
     this.#options = options;
@@ -56,12 +57,14 @@ export class SoleWriter implements DatabaseWriter {
    */
   async #attempt<T>(call: () => T | Promise<T>, batch = NO_RECORDS): Promise<T> {
     try {
-      return await runCommitting(call);
+      const result = await runCommitting(call);
+      this.#hasWorked = true;
+      return result;
     } catch (error) {
       const { retry = false } = this.#options;
       const isTransient =
         isTransientDatabaseError(error) ||
-        isNetworkError(error) ||
+        (this.#hasWorked ? isOutage(error) : isNetworkError(error)) ||
         (typeof retry === 'function' && retry(error) === true);
       const mayRetry = retry !== false && (isTransient || !this.#deps.stopped.aborted);
       if (mayRetry && this.#retries.failed(batch, 0, isTransient)) throw new Retry(error, batch);

@@ -1,3 +1,5 @@
+import { withCauses } from './wrapped-errors.ts';
+
 /**
  * PostgreSQL's SQLSTATEs after which the same transaction can succeed. Whole classes would be too
  * wide: 08P01 also reports a wrong number of parameters, and 40002 a violated constraint.
@@ -23,27 +25,34 @@ const PG_MESSAGES: ReadonlySet<unknown> = new Set([
   'timeout exceeded when trying to connect',
 ]);
 
+/** Sequelize and Prisma have pools and timeouts of their own, in which the driver has no part. */
+const isLibraryTimeout = ({ name, code, message }: Record<string, unknown>): boolean =>
+  name === 'SequelizeConnectionAcquireTimeoutError' ||
+  // Its other uses report a mistake, such as a query after the commit.
+  (code === 'P2028' && /in the given time|expired transaction/.test(String(message)));
+
 /** SQLite's primary result codes. An extended code has one in its low byte, or as its prefix. */
 const SQLITE = { BUSY: 5, LOCKED: 6, NOMEM: 7, IOERR: 10, FULL: 13, PROTOCOL: 15 };
 
 const NETWORK = /^E(CONNREFUSED|CONNRESET|PIPE|TIMEDOUT|HOSTUNREACH|NETUNREACH|AI_AGAIN)$/;
 
-/** Also ends a cycle of causes. */
-const MAX_CAUSES = 8;
+/** Prisma puts these kinds in place of a socket's error. */
+const PRISMA_NETWORK: ReadonlySet<unknown> = new Set([
+  'DatabaseNotReachable',
+  'ConnectionClosed',
+  'SocketTimeout',
+]);
 
-/** Query builders wrap the driver's error. */
-export function withCauses(error: unknown): Record<string, unknown>[] {
-  const chain: Record<string, unknown>[] = [];
-  for (let link = error; link && chain.length < MAX_CAUSES; link = Object(link).cause)
-    chain.push(Object(link));
-  return chain;
-}
+/** The SQLSTATE classes for a wrong login, database or privilege. */
+const REFUSED_LOGIN = /^(28|3D|42)/;
 
 /** Whether PostgreSQL or SQLite reports a condition that passes by itself. */
 export const isTransientDatabaseError = (error: unknown): boolean =>
   withCauses(error).some(
-    ({ code, message, routine, errcode }) =>
+    ({ name, code, originalCode, message, routine, errcode }) =>
       SQLSTATES.has(code) ||
+      SQLSTATES.has(originalCode) || // Prisma's name for it
+      isLibraryTimeout({ name, code, message }) ||
       PG_MESSAGES.has(message) ||
       // A migration has changed the result of a statement that this connection had prepared.
       (code === '0A000' && routine === 'RevalidateCachedQuery') ||
@@ -54,6 +63,24 @@ export const isTransientDatabaseError = (error: unknown): boolean =>
       ),
   );
 
-/** Transient once the address has worked. Before that, the address is more likely wrong. */
+/** Whether a host refuses, drops or ignores the connection. */
 export const isNetworkError = (error: unknown): boolean =>
   withCauses(error).some(({ code }) => NETWORK.test(String(code)));
+
+/**
+ * Whether a connection cannot be made, or has ended. That is transient once the database has
+ * worked. Before that, its address is more likely wrong.
+ */
+export const isOutage = (error: unknown): boolean =>
+  isNetworkError(error) ||
+  withCauses(error).some(
+    ({ syscall, severity, code, originalCode, kind, name }) =>
+      // A restart may also take away a socket's file, or a container's name.
+      syscall === 'connect' ||
+      syscall === 'getaddrinfo' ||
+      // The server or a pooler has ended the session. Poolers have no codes of their own.
+      (severity === 'FATAL' && !REFUSED_LOGIN.test(String(originalCode ?? code))) ||
+      PRISMA_NETWORK.has(kind) ||
+      // TypeORM releases a connection that fails, and keeps no cause.
+      name === 'QueryRunnerAlreadyReleasedError',
+  );

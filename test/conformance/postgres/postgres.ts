@@ -10,10 +10,14 @@ import { librariesOf, unpackDebian, updateLists } from '../kafka/debian-packages
 import { RunningProgram } from '../running-program.ts';
 
 /** PostgreSQL refuses to run as root. */
-const ACCOUNT = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
+export const ACCOUNT = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
 
 export interface Postgres extends AsyncDisposable {
   readonly url: string;
+  /** The same server through its Unix socket. */
+  readonly socketUrl: string;
+  /** Shuts it down until the result is disposed. */
+  stopped(): Promise<AsyncDisposable>;
 }
 
 /** An empty server of its own: that of the machine, or else Debian's. */
@@ -27,18 +31,31 @@ export async function startPostgres(): Promise<Postgres> {
   const format = ['--username=test', '--auth=trust', '--no-locale', '--encoding=UTF8', '--no-sync'];
   execFileSync(join(programs, 'initdb'), [...format, data], { ...options, stdio: 'pipe' });
   const port = await freePort();
-  const settings = ['listen_addresses=127.0.0.1', `port=${port}`, 'unix_socket_directories='];
+  const settings = [
+    'listen_addresses=127.0.0.1',
+    `port=${port}`,
+    `unix_socket_directories=${path}`,
+  ];
   const command = [join(programs, 'postgres'), '-D', data, ...settings.flatMap((it) => ['-c', it])];
-  const server = stack.use(new RunningProgram(command, options));
+  let server: RunningProgram;
+  const start = (): Promise<void> => {
+    server = new RunningProgram(command, options);
+    return server.until('PostgreSQL is ready', () => server.complaints.includes('ready to accept'));
+  };
+  const stop = (signal: NodeJS.Signals): Promise<void> => {
+    server.signal(signal);
+    return server.stop();
+  };
   // After SIGKILL its shared memory would stay.
-  stack.defer(async () => {
-    server.signal('SIGQUIT');
-    await server.stop();
-  });
-  await server.until('PostgreSQL is ready', () => server.complaints.includes('ready to accept'));
+  stack.defer(() => stop('SIGQUIT').finally(() => server[Symbol.asyncDispose]()));
+  await start();
   const owned = stack.move();
-  const url = `postgres://test@127.0.0.1:${port}/postgres`;
-  return { url, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  return {
+    url: `postgres://test@127.0.0.1:${port}/postgres`,
+    socketUrl: `postgres://test@localhost:${port}/postgres?host=${path}`,
+    stopped: () => stop('SIGINT').then(() => ({ [Symbol.asyncDispose]: start })),
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+  };
 }
 
 const found = async () => ({ programs: findPostgres(process.env['PATH'] ?? ''), env: {} });
@@ -48,11 +65,7 @@ async function unpacked(folder: string) {
     // Only root can renew the lists of packages; the old ones may do.
     await updateLists().catch(() => {});
     const [server] = /postgresql-\d+/.exec(await execute('apt-cache', ['depends', 'postgresql']))!;
-    const simulated = ['install', '--simulate', '--no-install-recommends', server];
-    const plan = await execute('apt-get', simulated);
-    const libraries = Array.from(plan.matchAll(/^Inst (lib\S+)/gm), ([, name]) => name!);
-    // The C library must stay the one that belongs to the machine's loader.
-    await unpackDebian(target, [server, ...libraries.filter((name) => name !== 'libc6')]);
+    await unpackWithLibraries(target, server);
   });
   // The server's account may not enter the cache.
   mkdirSync(join(folder, 'usr'));
@@ -61,4 +74,12 @@ async function unpacked(folder: string) {
     programs: findPostgres('', join(folder, 'usr/lib/postgresql')),
     env: { LD_LIBRARY_PATH: librariesOf(folder).join(':') },
   };
+}
+
+/** Unpacks a package of Debian, and those of its libraries that the machine lacks. */
+export async function unpackWithLibraries(target: string, name: string): Promise<void> {
+  const plan = await execute('apt-get', ['install', '--simulate', '--no-install-recommends', name]);
+  const libraries = Array.from(plan.matchAll(/^Inst (lib\S+)/gm), ([, library]) => library!);
+  // The C library must stay the one that belongs to the machine's loader.
+  await unpackDebian(target, [name, ...libraries.filter((library) => library !== 'libc6')]);
 }

@@ -1,31 +1,50 @@
 import { strictEqual } from 'node:assert/strict';
-import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { json } from 'node:stream/consumers';
 import { schemaIdOf } from '../../../src/model/schema-id.ts';
 import { startBroker } from '../../../src/testing/main.ts';
 import { example, root } from '../../support/examples.ts';
 import type { Suite } from '../check.ts';
 import { execute } from '../command.ts';
 import { installPackages } from './packages.ts';
+import { type Registry, serveRegistry, standInRegistry, startApicurio } from './registries.ts';
 
 const PACKAGES = { '@confluentinc/schemaregistry': '1.10.1', '@bufbuild/protobuf': '2.17.0' };
 
 const AVRO = example('src/manual/guides/schema-registry.md', 'Avro');
+const ADAPTER = example(
+  'src/manual/guides/schema-registry.md',
+  'Use Avro or Protobuf with a schema registry',
+);
 const PROGRAMS = {
-  'registry.ts': example(
-    'src/manual/guides/schema-registry.md',
-    'Use Avro or Protobuf with a schema registry',
-  ),
+  'registry.ts': ADAPTER,
   'avro.ts': AVRO,
   'protobuf.ts': example('src/manual/guides/schema-registry.md', 'Protobuf'),
-  // It would retry for an hour if the adapter did not mark a foreign record as final.
+  // It would retry for an hour if the adapter did not mark a bad record as final.
   'reader.ts': AVRO.replace(/^await producer\.send.*/m, '')
     .replace(/await registry\.register.*/, '1;')
     .replace("until: 'end'", "$&, onUnreadable: 'skip', decodeRetryMs: 3_600_000"),
+  'outages.ts': `
+    import { AvroDeserializer, AvroSerializer, type ClientConfig, SchemaRegistryClient, SerdeType } from '@confluentinc/schemaregistry';
+    import { forTopic } from './registry.ts';
+    const url = 'http://127.0.0.1:8081';
+    const login = { clientId: 'a', clientSecret: 'b', scope: 'c', logicalCluster: 'd', identityPoolId: 'e' };
+    const configs: ClientConfig[] = [
+      { baseURLs: [url + '/401'] },
+      { baseURLs: [url + '/404'] },
+      { baseURLs: [url + '/reset'] },
+      { baseURLs: [url], bearerAuthCredentials: { ...login, credentialsSource: 'OAUTHBEARER', issuerEndpointUrl: url + '/503' } },
+    ];
+    for (const config of configs) {
+      const client = new SchemaRegistryClient({ ...config, maxRetries: 0 });
+      const reader = new AvroDeserializer(client, SerdeType.VALUE, {});
+      const value = forTopic('payments', new AvroSerializer(client, SerdeType.VALUE, {}), reader);
+      try {
+        await value.deserialize(Uint8Array.of(0, 0, 0, 0, 1, 2));
+      } catch (error) {
+        console.log(Object(error).retriable);
+      }
+    }`,
   'types.ts': `
     import { type AsyncSerializer, type Client, json, type Serializer } from 'varve/client';
     export async function use<T>(client: Client, sync: Serializer<T>, later: AsyncSerializer<T>, one: T) {
@@ -40,34 +59,21 @@ const PROGRAMS = {
     }`,
 };
 
-/** Stands in for a registry: it stores schemas, and returns them by id. */
-async function startRegistry() {
-  const schemas: { schema: string }[] = [];
-  const outage = { requests: 0 };
-  const server = createServer(async (request, response) => {
-    const respond = (status: number, body: object = { error_code: status, message: 'failed' }) =>
-      response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
-    if (outage.requests > 0) {
-      outage.requests--;
-      return respond(503);
-    }
-    if (request.method === 'POST') {
-      const schema = (await json(request)) as { schema: string };
-      const known = schemas.findIndex((each) => each.schema === schema.schema);
-      return respond(200, { ...schema, id: known < 0 ? schemas.push(schema) : known + 1 });
-    }
-    const schema = schemas[Number(/^\/schemas\/ids\/(\d+)/.exec(request.url!)?.[1]) - 1];
-    return respond(schema === undefined ? 404 : 200, schema);
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  return { server, outage, address: `127.0.0.1:${(server.address() as AddressInfo).port}` };
-}
+/** Schema 1 is that of Avro, and 2 that of Protobuf. */
+const BAD_RECORDS = {
+  foreign: Buffer.from('not Avro'),
+  cutInItsId: Uint8Array.of(0, 0),
+  cutInItsValue: Uint8Array.of(0, 0, 0, 0, 1, 0x80),
+  tooLong: Uint8Array.of(0, 0, 0, 0, 1, 2, 2),
+  unknownSchema: Uint8Array.of(0, 0, 0, 0, 99, 2),
+  otherKindOfSchema: Uint8Array.of(0, 0, 0, 0, 2, 2),
+};
 
-async function prepare(folder: string) {
+async function prepare(folder: string, start: () => Promise<Registry>) {
   await using stack = new AsyncDisposableStack();
   await installPackages(folder, 'schema-registry', PACKAGES);
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
-  const { server, outage, address } = await startRegistry();
+  const { server, outage, address } = await serveRegistry(stack.use(await start()));
   stack.use(server);
   const broker = stack.use(await startBroker());
   for (const [file, code] of Object.entries(PROGRAMS))
@@ -84,7 +90,7 @@ async function prepare(folder: string) {
 
 export const schemaRegistrySuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
   name: 'the guide to schema registries',
-  prepare,
+  prepare: (folder) => prepare(folder, standInRegistry),
   checks: {
     "the programs compile with the library's types": async ({ node }) => {
       await node(
@@ -112,16 +118,27 @@ export const schemaRegistrySuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
       strictEqual(`${ids.sort()}`, '1,2');
     },
 
-    "a consumer outlasts the library's own retries, and skips only a foreign record": async ({
+    "a consumer outlasts the library's own retries, and skips bad records at once": async ({
       node,
       broker,
       outage,
     }) => {
       await using client = await broker.connect();
-      await client.producer().send({ topic: 'payments', value: 'not Avro' });
+      for (const value of Object.values(BAD_RECORDS))
+        await client.producer().send({ topic: 'payments', value });
       outage.requests = 5;
       strictEqual(await node('reader.ts'), '250');
       strictEqual(outage.requests, 0);
     },
+
+    'a refused login, a wrong URL, a reset and a missing token are outages': async ({ node }) => {
+      strictEqual(await node('outages.ts'), 'true\ntrue\ntrue\ntrue');
+    },
   },
+};
+
+export const apicurioSuite: typeof schemaRegistrySuite = {
+  ...schemaRegistrySuite,
+  name: 'the guide to schema registries, with Apicurio',
+  prepare: (folder) => prepare(folder, startApicurio),
 };

@@ -13,7 +13,7 @@ import { publicFeedSuite } from './deploy/public-feed.ts';
 import { securitySuite } from './deploy/security.ts';
 import { celerySuite } from './examples/celery.ts';
 import { exampleSuite } from './examples/commands.ts';
-import { schemaRegistrySuite } from './examples/schema-registry.ts';
+import { apicurioSuite, schemaRegistrySuite } from './examples/schema-registry.ts';
 import { handlerSuite } from './handlers/suite.ts';
 import { fetchSessionSuite } from './kafka/access/fetch-sessions.ts';
 import { accessSuite } from './kafka/access/suite.ts';
@@ -45,6 +45,7 @@ import { cutNetworkSuite } from './outages/cut-networks.ts';
 import { powerCutSuite } from './outages/power-cuts.ts';
 import { pipelineSuite } from './pipeline/suite.ts';
 import { shopDeploySuite } from './postgres/deploy-suite.ts';
+import { databaseErrorSuite } from './postgres/errors-suite.ts';
 import { postgresImportSuite } from './postgres/import-suite.ts';
 import { postgresSuite } from './postgres/manual-suite.ts';
 import { outboxSuite } from './postgres/outbox-suite.ts';
@@ -102,6 +103,7 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     celery: of(celerySuite),
     postgres: of(postgresSuite),
     'postgres-import': of(postgresImportSuite),
+    'database-errors': of(databaseErrorSuite),
     outbox: of(outboxSuite),
     webhooks: of(webhooksSuite),
     shop: of(shopSuite),
@@ -122,6 +124,7 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
   {
     clients: clients(MAIN_CLIENTS),
     'more-clients': clients(CLIENTS.map(({ id }) => id).filter((id) => !MAIN_CLIENTS.includes(id))),
+    apicurio: of(apicurioSuite),
     schemas: of(schemaSuite),
     'record-errors': of(recordErrorSuite),
     partitioners: of(partitionerSuite),
@@ -166,6 +169,8 @@ export const LONG: readonly string[] = [
   'pipeline',
   'handlers',
   'queue',
+  'database-errors',
+  'apicurio',
   'webhooks',
   'shop',
   'shop-deploys',

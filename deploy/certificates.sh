@@ -41,6 +41,8 @@ authority() {
 
 ca=authorities/${ROTATE:-}
 if [ -z "${ROTATE:-}" ]; then :
+elif [ -f authorities/unfinished ]; then
+  echo "the last run has failed, so this one completes its step. Hand the files out."
 elif [ ! -f "$ca.crt" ]; then
   echo "ROTATE must be nodes or clients, in a folder that has its authorities" >&2
   exit 2
@@ -56,6 +58,7 @@ else
   authority "$ROTATE" "$ROTATE.new"
   echo "step 1 of 3: the new authority is trusted, too. Hand the files out to all before the next run."
 fi
+[ -z "${ROTATE:-}" ] || : >authorities/unfinished
 
 issue() {
   name=$1 ca=authorities/$2
@@ -72,3 +75,4 @@ issue() {
 issue peer nodes -addext extendedKeyUsage=serverAuth,clientAuth -addext "subjectAltName=$names"
 issue server clients -addext extendedKeyUsage=serverAuth,clientAuth -addext "subjectAltName=$names"
 issue client clients -addext extendedKeyUsage=clientAuth
+rm -f authorities/unfinished

@@ -82,6 +82,28 @@ export async function forEachLimited<T>(
   await Promise.all(Array.from({ length: limit }, worker));
 }
 
+/**
+ * Like `forEachLimited`, but rejects only when no work runs any more.
+ *
+ * @param mayPass after such a failure the other items go on
+ */
+export async function forEachSettled<T>(
+  items: Iterable<T>,
+  limit: number,
+  work: (item: T) => Promise<void>,
+  mayPass: (error: unknown) => boolean = () => false,
+): Promise<void> {
+  let failure: { readonly error: unknown; readonly isFinal: boolean } | undefined;
+  await forEachLimited(items, limit, async (item) => {
+    if (failure?.isFinal) return;
+    await work(item).catch((error: unknown) => {
+      const isFinal = !mayPass(error);
+      if (failure === undefined || (isFinal && !failure.isFinal)) failure = { error, isFinal };
+    });
+  });
+  if (failure !== undefined) throw failure.error;
+}
+
 /** The results of `work` for every item, in order, at most `limit` at a time. */
 export async function mapLimited<In, Out>(
   items: readonly In[],

@@ -19,24 +19,23 @@ export async function findStrays(
   names: readonly string[],
 ): Promise<Stray[]> {
   if (names.length === 0) return [];
-  return await cluster.withImage(async (image) => {
-    const strays: Stray[] = [];
-    const all = (await kafka.describe(names)).flatMap(({ partitions }) =>
-      partitions.map((place) => ({ place })),
+  const { image } = await cluster.snapshot();
+  const strays: Stray[] = [];
+  const all = (await kafka.describe(names)).flatMap(({ partitions }) =>
+    partitions.map((place) => ({ place })),
+  );
+  await atLeaders(kafka, all, async (ask, led) => {
+    const spans = await listSpans(
+      ask,
+      led.map(({ place }) => place),
     );
-    await atLeaders(kafka, all, async (ask, led) => {
-      const spans = await listSpans(
-        ask,
-        led.map(({ place }) => place),
-      );
-      for (const [at, { end: to }] of spans.entries()) {
-        const { topic, partition } = led[at]!.place;
-        const from = topicByName(image, topic)?.restore?.origins[0]?.ends[partition] ?? 0;
-        if (to > from) strays.push({ topic, partition, from, to });
-      }
-    });
-    return strays.sort((a, b) => a.topic.localeCompare(b.topic) || a.partition - b.partition);
+    for (const [at, { end: to }] of spans.entries()) {
+      const { topic, partition } = led[at]!.place;
+      const from = topicByName(image, topic)?.restore?.origins[0]?.ends[partition] ?? 0;
+      if (to > from) strays.push({ topic, partition, from, to });
+    }
   });
+  return strays.sort((a, b) => a.topic.localeCompare(b.topic) || a.partition - b.partition);
 }
 
 /**

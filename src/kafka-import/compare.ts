@@ -96,12 +96,16 @@ export class Comparison {
    * @param start of the log. Doubts before it have gone with their records
    */
   unexplained(start: number): Difference | undefined {
+    let first = this.#from;
     for (const [key, offset] of this.#doubts) {
       if (offset < start) this.#doubts.delete(key);
-      else if (offset < this.#from)
-        return { offset, problem: 'only one side has this record, and its key has no later one' };
+      else first = Math.min(first, offset);
     }
-    return undefined;
+    if (first === this.#from) return undefined;
+    return {
+      offset: first,
+      problem: 'only one side has this record, and its key has no later one',
+    };
   }
 
   #judge(

@@ -1,5 +1,6 @@
 import { type Cluster, isPassing } from '../backup/cluster.ts';
 import { BackupError } from '../backup/errors.ts';
+import { pieceBytesOf } from '../backup/restore/carry-out.ts';
 import type { Transfer } from '../backup/transfer.ts';
 import { Retry } from '../client/retry.ts';
 import { delay } from '../env/abortable.ts';
@@ -13,7 +14,7 @@ import { type Configs, readSettings } from './plan/settings.ts';
 import type { Kafka } from './source/kafka.ts';
 import { atLeaders, copyAnew, forAll, listSpans, read } from './source/read-logs.ts';
 
-const PIECE_BYTES = 4 * 1024 * 1024;
+const PASS_MS = { min: 500, max: 10_000 };
 const AT_A_TIME = 32;
 const BETWEEN_PASSES_MS = 250;
 const BETWEEN_ATTEMPTS = { firstMs: 100, maxMs: 2_000 };
@@ -71,8 +72,7 @@ export class Copier {
         copies: [],
       });
     }
-    const { maxMessageBytes } = await cluster.client.admin().capabilities();
-    return new Copier(deps, topics, configs, Math.min(PIECE_BYTES, maxMessageBytes / 2));
+    return new Copier(deps, topics, configs, await pieceBytesOf(cluster));
   }
 
   private constructor(
@@ -110,7 +110,12 @@ export class Copier {
 
   /** Copies all that Kafka had decided when the call began. */
   catchUp(): Promise<void> {
-    return this.#queue.run(() => this.endure(() => this.#pass()));
+    return this.#queue.run(async () => {
+      await this.endure(() => this.#pass());
+      const goals = this.copies.map((copy) => [copy, copy.to] as const);
+      while (goals.some(([{ safeEnd, to }, goal]) => safeEnd < Math.min(goal, to)))
+        await this.endure(() => this.#pass());
+    });
   }
 
   /** Keeps copying until `work` ends. */
@@ -143,7 +148,7 @@ export class Copier {
       const { name } = topic;
       const { configs, tombstoneMs } = all.get(name)!;
       topic.tombstoneMs = tombstoneMs;
-      const had = this.#closed(image, topic).configs;
+      const had = closedTopic(image, topic).configs;
       const changed = Object.entries(configs).filter(([key, value]) => had.get(key) !== value);
       if (changed.length === 0) continue;
       const [outcome] = await cluster.client
@@ -160,15 +165,15 @@ export class Copier {
     return this.#queue.run(() => forAll(this.copies, AT_A_TIME, (copy) => copy.refresh()));
   }
 
-  #closed(image: MetadataImage, { name, topicId }: Target): TopicImage {
-    const topic = liveTopic(image, topicId);
-    if (topic?.restore?.isRunning) return topic;
-    throw new BackupError(`another command has ${topic ? 'opened' : 'deleted'} topic ${name}`);
-  }
-
   async #pass(): Promise<void> {
     const { cluster, kafka, transfer } = this.#deps;
     await this.#findPartitions();
+    // A large topic must not keep the copy from a tombstone of another until Kafka has removed it.
+    const passMs = this.topics.reduce(
+      (least, { tombstoneMs = Infinity }) =>
+        Math.min(least, Math.max(PASS_MS.min, tombstoneMs / 4)),
+      PASS_MS.max,
+    );
     await atLeaders(kafka, this.copies, async (ask, led) => {
       const askedMs = cluster.env.clock.wallMs();
       const spans = await listSpans(
@@ -176,11 +181,8 @@ export class Copier {
         led.map(({ place }) => place),
       );
       for (const [at, copy] of led.entries()) copy.learn(spans[at]!, askedMs);
-      do {
-        await read(kafka, ask, led, transfer);
-        await forAll(led, AT_A_TIME, (copy) => copy.settle());
-        // A failover in Varve may have lost the last batches.
-      } while (led.some(({ offset, to }) => offset < to));
+      await read(kafka, ask, led, transfer, passMs);
+      await forAll(led, AT_A_TIME, (copy) => copy.settle());
     });
   }
 
@@ -195,7 +197,7 @@ export class Copier {
       if (partitions.length > copies.length) {
         const totalCount = partitions.length;
         const count = await cluster.withImage(
-          async (image) => this.#closed(image, topic).partitions.length,
+          async (image) => closedTopic(image, topic).partitions.length,
         );
         if (count < totalCount) await this.#addPartitions(name, totalCount);
         const added = partitions
@@ -214,4 +216,10 @@ export class Copier {
     // Another run, or an earlier attempt, may have added them.
     if (outcome!.error && outcome!.error.code !== 'INVALID_PARTITIONS') throw outcome!.error;
   }
+}
+
+export function closedTopic(image: MetadataImage, { name, topicId }: Target): TopicImage {
+  const topic = liveTopic(image, topicId);
+  if (topic?.restore?.isRunning) return topic;
+  throw new BackupError(`another command has ${topic ? 'opened' : 'deleted'} topic ${name}`);
 }

@@ -8,7 +8,7 @@ import { delay } from '../env/abortable.ts';
 import { partitionName } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
 import { backupMethods, groupMethods } from '../rpc/api/services.ts';
-import type { Copier, ImportDeps } from './copier.ts';
+import { type Copier, closedTopic, type ImportDeps } from './copier.ts';
 import { type KafkaGroup, readGroups } from './source/groups.ts';
 import { forAll } from './source/read-logs.ts';
 import type { Verifier } from './verifier.ts';
@@ -17,6 +17,7 @@ import type { Verifier } from './verifier.ts';
 const QUIET_MS = 1_000;
 const BETWEEN_LOOKS_MS = 250;
 const GROUPS_AT_A_TIME = 16;
+const OVERTAKEN = 'another restore or import is ending at the same time';
 
 export interface CutOverDeps extends ImportDeps {
   readonly copier: Copier;
@@ -40,9 +41,7 @@ export async function cutOver(deps: CutOverDeps): Promise<Moment> {
   const { cluster, copier } = deps;
   for (; ; await delay(BETWEEN_LOOKS_MS, cluster.env.timers, cluster.signal)) {
     try {
-      const moment = await copier.endure(() => prepare(deps));
-      await open(deps, moment);
-      return moment;
+      return await copier.endure(async () => await open(deps, await prepare(deps)));
     } catch (error) {
       if (!(error instanceof Obstacle)) throw error;
       deps.onWait(error.message);
@@ -53,17 +52,16 @@ export async function cutOver(deps: CutOverDeps): Promise<Moment> {
 async function prepare(deps: CutOverDeps): Promise<Moment> {
   const { cluster, copier } = deps;
   const { clock, timers } = cluster.env;
-  const { image } = await cluster.snapshot();
-  const { restoreEpoch = 0 } = image;
-  await copier.copySettings(image);
-  const before = await look(deps);
+  await copier.copySettings((await cluster.snapshot()).image);
+  const { ends } = await look(deps);
   const quietFromMs = clock.monotonicMs();
+  const restoreEpoch = await fenceOtherRuns(deps);
+  const before = { ends, groups: await groupsOf(deps) };
   try {
     await forAll(before.groups, GROUPS_AT_A_TIME, (group) => commit(deps, group, restoreEpoch));
   } catch (error) {
-    // The epoch fences a run that hung. The next attempt finds out whose topics have opened.
-    if (((await cluster.snapshot()).image.restoreEpoch ?? 0) === restoreEpoch) throw error;
-    throw new StaleError('another restore or import has ended meanwhile');
+    if ((await epochOf(deps)) === restoreEpoch) throw error;
+    throw new StaleError(OVERTAKEN);
   }
   await copier.refresh();
   await delay(Math.max(0, quietFromMs + QUIET_MS - clock.monotonicMs()), timers, cluster.signal);
@@ -80,11 +78,31 @@ async function prepare(deps: CutOverDeps): Promise<Moment> {
   return after;
 }
 
+/** Raises the restore epoch, so that a run that has read offsets before can no longer write them. */
+async function fenceOtherRuns(deps: CutOverDeps): Promise<number> {
+  const raised = (await epochOf(deps)) + 1;
+  await deps.cluster.callAny(backupMethods.finishRestore, { topicIds: [], origins: [] });
+  if ((await epochOf(deps)) === raised) return raised;
+  throw new StaleError(OVERTAKEN);
+}
+
+/** @throws BackupError if another run has opened the topics */
+async function epochOf({ cluster, copier }: CutOverDeps): Promise<number> {
+  const { image } = await cluster.snapshot();
+  for (const topic of copier.topics) closedTopic(image, topic);
+  return image.restoreEpoch ?? 0;
+}
+
+async function groupsOf({ kafka, copier, skippedGroups }: CutOverDeps): Promise<KafkaGroup[]> {
+  const { groups } = await readGroups(kafka, new Set(copier.topics.map(({ name }) => name)));
+  return groups.filter(({ groupId }) => !skippedGroups.includes(groupId));
+}
+
 /** @throws Obstacle while Kafka is visibly in use */
-async function look({ kafka, copier, verifier, skippedGroups }: CutOverDeps): Promise<Moment> {
-  const all = await readGroups(kafka, new Set(copier.topics.map(({ name }) => name)));
-  const groups = all.groups.filter(({ groupId }) => !skippedGroups.includes(groupId));
-  const verified = await verifier.round();
+async function look(deps: CutOverDeps): Promise<Moment> {
+  const { copier, verifier } = deps;
+  const groups = await groupsOf(deps);
+  const verified = await verifier.verify();
   const busy = groups.filter(({ isBusy }) => isBusy).map(({ groupId }) => groupId);
   if (busy.length > 0)
     throw new Obstacle(
@@ -133,16 +151,25 @@ async function commit(
     });
 }
 
-/** Each topic remembers Kafka's ends, so that a later run can name what was written there since. */
-async function open({ cluster, copier }: CutOverDeps, { ends }: Moment): Promise<void> {
-  for (const some of partsOf([...copier.topics.entries()]))
-    await copier.endure(() =>
-      cluster.callAny(backupMethods.finishRestore, {
-        topicIds: some.map(([, { topicId }]) => topicId),
-        origins: some.map(([at, { copies }]) => ({
-          topicId: copies[0]!.place.topicId,
-          ends: [...ends[at]!],
-        })),
-      }),
-    );
+/**
+ * Each topic remembers Kafka's ends, so that a later run can name what was written there since. The
+ * moment does not outlast an outage of Varve, as the clients may go back to Kafka meanwhile.
+ */
+async function open({ cluster, copier }: CutOverDeps, moment: Moment): Promise<Moment> {
+  for (const [part, some] of partsOf([...copier.topics.entries()]).entries()) {
+    const request = {
+      topicIds: some.map(([, { topicId }]) => topicId),
+      origins: some.map(([at, { copies }]) => ({
+        topicId: copies[0]!.place.topicId,
+        ends: [...moment.ends[at]!],
+      })),
+    };
+    const send = () => cluster.callAny(backupMethods.finishRestore, request);
+    // Once some topics are open, there is no way back.
+    await (part > 0 ? copier.endure(send) : send()).catch(async (error: unknown) => {
+      const { image } = await copier.endure(() => cluster.snapshot());
+      if (image.topics.get(request.topicIds[0]!)?.restore?.isRunning !== false) throw error;
+    });
+  }
+  return moment;
 }

@@ -4,7 +4,7 @@ import { cutOver } from './cut-over.ts';
 import type { ImportOptions, Plan } from './plan/plan.ts';
 import { Verifier } from './verifier.ts';
 
-/** How often a run looks at the settings, and verifies while it waits for the operator. */
+/** How often a run verifies while it waits for the operator, and how often it reads the settings. */
 const ROUND_MS = 1_000;
 const SETTINGS_MS = 30_000;
 /** An obstacle that comes and goes is not named more often. */
@@ -80,13 +80,12 @@ export class Import {
   async finish(confirm: () => Promise<void>): Promise<Imported> {
     const [copier, verifier] = [this.#copier, this.#verifier];
     await this.#copySettings();
-    await verifier.round();
-    await verifier.round();
+    await verifier.verify();
     const confirmed = confirm().then(() => true);
     // So that little is left to verify during the downtime.
-    while (!(await Promise.race([confirmed, this.#pause(ROUND_MS)]))) {
-      await this.#copySettings();
-      await verifier.round();
+    for (let round = 1; !(await Promise.race([confirmed, this.#pause(ROUND_MS)])); round++) {
+      if (round % (SETTINGS_MS / ROUND_MS) === 0) await this.#copySettings();
+      await verifier.verify();
     }
     const { skippedGroups } = this.#options;
     const { clock } = this.#deps.cluster.env;

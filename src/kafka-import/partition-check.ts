@@ -22,6 +22,10 @@ export class PartitionCheck implements Reader {
   readonly #pieceBytes: number;
   #comparison = new Comparison();
   #generation = 0;
+  /** How many rounds the comparison has begun. */
+  #rounds = 0;
+  /** The doubt for which the verification was begun anew. */
+  #suspect = -1;
   /** Where this round began, and how far it has come. */
   #from = 0;
   #at = 0;
@@ -43,8 +47,9 @@ export class PartitionCheck implements Reader {
   /** The copy must have caught up since the last round ended. */
   beginRound(): void {
     const { generation, safeEnd } = this.copy;
-    if (generation !== this.#generation || safeEnd < this.to)
-      [this.#comparison, this.#generation, this.to] = [new Comparison(), generation, 0];
+    if (generation !== this.#generation || safeEnd < this.to) this.#beginAnew();
+    this.#generation = generation;
+    this.#rounds++;
     [this.#from, this.#at, this.to] = [this.to, this.to, safeEnd];
     this.#comparison.beginRound(this.#from);
   }
@@ -57,8 +62,20 @@ export class PartitionCheck implements Reader {
     return true;
   }
 
-  endRound(): void {
-    this.#fail(this.#comparison.unexplained(this.copy.span.start));
+  /** False if the doubts of all that the first round has read are still open. */
+  endRound(): boolean {
+    const doubt = this.#comparison.unexplained(this.copy.span.start);
+    if (doubt?.offset === this.#suspect) this.#fail(doubt);
+    // Both sides may have dropped the tombstone that explains it, and then the record is gone, too.
+    else if (doubt !== undefined) {
+      this.#suspect = doubt.offset;
+      this.#beginAnew();
+    }
+    return this.#rounds > 1;
+  }
+
+  #beginAnew(): void {
+    [this.#comparison, this.#rounds, this.to] = [new Comparison(), 0, 0];
   }
 
   async take(kafka: Fetched): Promise<void> {

@@ -1,12 +1,6 @@
 import type { Cluster } from '../backup/cluster.ts';
-import {
-  appendPaced,
-  type ClosedTopic,
-  callLeader,
-  joined,
-} from '../backup/restore/fill-partition.ts';
+import { appendPaced, type ClosedTopic, joined, spanOf } from '../backup/restore/fill-partition.ts';
 import { partitionName } from '../model/ids.ts';
-import { backupMethods } from '../rpc/api/services.ts';
 import { type Converted, convert, emptyBatches, hasHoles } from './convert.ts';
 import type { KafkaPartition } from './source/kafka.ts';
 import { copyAnew, type Fetched, type Reader, type Span } from './source/read-logs.ts';
@@ -83,9 +77,7 @@ export class PartitionCopy implements Reader {
         this.target.name,
         `the copy of ${partitionName(this.place)} ends at offset ${this.end}, inside a batch of Kafka`,
       );
-    const behindMs = this.#cluster.env.clock.wallMs() - this.#caughtUpMs;
-    if (behindMs >= (this.target.tombstoneMs ?? Infinity) && hasHoles(batches, this.offset))
-      this.generation++;
+    if (hasHoles(batches, this.offset)) this.#noteUnseen();
     const { leaderEpoch } = batches.at(-1)!;
     this.lastEpoch = -1;
     if (await this.#append(convert(fetched, this.end))) this.lastEpoch = leaderEpoch;
@@ -94,7 +86,8 @@ export class PartitionCopy implements Reader {
   /** Ends a pass: the copy gets Kafka's log start, and is safe. */
   async settle(): Promise<void> {
     const { start, stable } = this.span;
-    await this.#append(emptyBatches(this.end, start));
+    // Otherwise the start may lie inside a batch that is still to come.
+    if (start >= stable) await this.#append(emptyBatches(this.end, start));
     if (this.safeEnd < this.end || this.#start < start) await this.refresh();
     if (this.end >= stable) this.#caughtUpMs = this.#spanMs;
   }
@@ -108,10 +101,14 @@ export class PartitionCopy implements Reader {
   /** Asks Varve where the log starts, as an earlier run may have moved that. */
   async findStart(): Promise<void> {
     const [{ target }, { partition }] = [this, this.place];
-    const place = { topicId: target.topicId, partition, leaderEpoch: -1 };
-    const query = { partitions: [{ place, copiedTo: 0 }], cutId: '' };
-    const ends = await callLeader(this.#cluster, target, partition, backupMethods.findEnds, query);
-    this.#start = Math.max(this.#start, ends.partitions[0]!.startOffset);
+    const { startOffset } = await spanOf(this.#cluster, target, partition);
+    this.#start = Math.max(this.#start, startOffset);
+  }
+
+  /** The copy has passed offsets whose records this run has not seen. */
+  #noteUnseen(): void {
+    const behindMs = this.#cluster.env.clock.wallMs() - this.#caughtUpMs;
+    if (behindMs >= (this.target.tombstoneMs ?? Infinity)) this.generation++;
   }
 
   /** False if the log did not end where this run thought. */
@@ -137,6 +134,7 @@ export class PartitionCopy implements Reader {
       startOffset,
     });
     this.safeEnd = Math.min(this.safeEnd, this.end);
+    if (this.end > to) this.#noteUnseen();
     if (this.end === to) this.#start = Math.max(this.#start, startOffset);
     else this.lastEpoch = -1;
     return this.end === to;

@@ -27,12 +27,18 @@ export class Verifier {
 
   /**
    * Catches up, and verifies what is new. What compaction seems to have removed is certain only after
-   * the next round.
+   * the next call, except for what a verification from the start has read.
    *
    * @returns the end up to which it has read each copy
    * @throws BackupError at a difference
    */
-  async round(): Promise<ReadonlyMap<PartitionCopy, number>> {
+  async verify(): Promise<ReadonlyMap<PartitionCopy, number>> {
+    while (!(await this.#round()));
+    return new Map(Array.from(this.#checks, ([copy, { to }]) => [copy, to]));
+  }
+
+  /** False if a partition needs another. */
+  async #round(): Promise<boolean> {
     const copier = this.#copier;
     await copier.catchUp();
     for (const copy of copier.copies)
@@ -45,8 +51,7 @@ export class Verifier {
       return isCompacted && check.to - check.offset > LARGE_OFFSETS ? check : 'together';
     });
     await copier.during(this.#read([...turns.values()]));
-    for (const check of checks) check.endRound();
-    return new Map(checks.map(({ copy, to }) => [copy, to]));
+    return checks.filter((check) => !check.endRound()).length === 0;
   }
 
   /** The copier finds new leaders and log starts meanwhile. */

@@ -1,10 +1,22 @@
-import { expect, test } from 'vitest';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterEach, expect, test, vi } from 'vitest';
+import { Cluster, StaleError } from '../../src/backup/cluster.ts';
 import { crc32c } from '../../src/codec/crc32c.ts';
 import { Errors } from '../../src/model/errors.ts';
 import { splitBatches } from '../../src/records/validate-batch.ts';
-import { COMPACTED, eventually, fetched, importWorld, recordsOf } from '../support/import-world.ts';
+import { backupMethods } from '../../src/rpc/api/services.ts';
+import {
+  COMMITTED_READ,
+  COMPACTED,
+  eventually,
+  fetched,
+  importWorld,
+  recordsOf,
+} from '../support/import-world.ts';
 
 // Orders of events that could give a wrong copy.
+
+afterEach(() => vi.restoreAllMocks());
 
 const place = { topic: 't', partition: 0 };
 const keysOf = async (client) => (await recordsOf(client)).map(({ key }) => key);
@@ -131,7 +143,7 @@ test('a group that runs on Varve for an earlier set gets the offsets of the next
     const consumer = world.client.consumer({ group: 'g', topics: [topic], key: 'string' });
     return { consumer, first: new Promise((resolve) => consumer.run(resolve).catch(() => {})) };
   };
-  member('earlier');
+  const earlier = member('earlier');
   // It has looked for its offsets before they were there.
   const early = member('t');
   await eventually(
@@ -147,7 +159,9 @@ test('a group that runs on Varve for an earlier set gets the offsets of the next
   await run.says('members of group g already subscribe to these topics in Varve');
   await early.consumer.close();
   expect(await run.ended).toMatchObject({ code: 0 });
-  expect(await member('t').first).toMatchObject({ key: 'b' });
+  const late = member('t');
+  expect(await late.first).toMatchObject({ key: 'b' });
+  await Promise.all([earlier, late].map(({ consumer }) => consumer.close()));
 });
 
 test('a running copy stops when an unclean election has reused offsets', async () => {
@@ -270,7 +284,7 @@ test('a finish that wakes after another has completed rewinds no group', async (
     client.admin().resetGroupOffsets('g', [{ ...place, to: { offset: to } }]);
   await reset(world.kafka, 1);
   let reads = 0;
-  const held = hold(world, 'OffsetFetch', () => ++reads === 2);
+  const held = hold(world, 'OffsetFetch', () => ++reads === COMMITTED_READ);
   const hung = world.start('t --finish --yes');
   const release = await held;
   await world.finish();
@@ -287,7 +301,7 @@ test('a finish goes on when the import of other topics ends beside it', async ()
   const world = await importWorld({ t: { partitionCount: 1 }, u: {} });
   await world.kafka.admin().resetGroupOffsets('g', [{ ...place, to: { offset: 0 } }]);
   let reads = 0;
-  const held = hold(world, 'OffsetFetch', () => ++reads === 2);
+  const held = hold(world, 'OffsetFetch', () => ++reads === COMMITTED_READ);
   const run = world.start('t --finish --yes');
   const release = await held;
   await world.finish('u');
@@ -366,4 +380,137 @@ test.each([
     fetched(response)[0].records[0][at] = byte;
   };
   await expectRefusal(world, text);
+});
+
+test('a second finish does not rewind a group', async () => {
+  const world = await importWorld();
+  await world.send('a=1', 'b=2', 'c=3');
+  const reset = (offset) =>
+    world.kafka.admin().resetGroupOffsets('g', [{ ...place, to: { offset } }]);
+  await reset(1);
+  let n = 0;
+  const held = hold(world, 'OffsetFetch', () => ++n === COMMITTED_READ);
+  const a = world.start('t --finish --yes');
+  const releaseA = await held;
+  await reset(3);
+  n = 0;
+  const heldB = hold(world, 'OffsetFetch', () => ++n === COMMITTED_READ + 1); // It has written 3, and looks again.
+  const b = world.start('t --finish --yes');
+  const releaseB = await heldB;
+  // Its next read shows that it has tried to write 1.
+  const heldAgain = hold(world, 'OffsetFetch');
+  releaseA();
+  await heldAgain.then(async (release) => {
+    releaseB();
+    expect(await b.ended).toMatchObject({ code: 0 });
+    release();
+  });
+  await a.ended;
+  expect((await world.client.admin().describeGroup('g')).partitions).toMatchObject([{ offset: 3 }]);
+});
+
+test('a hung finish beside a second run does not open a revived key', async () => {
+  const world = await importWorld(forgetful);
+  await world.send('gone=1');
+  const run = world.start('t --finish');
+  await run.says('enter "yes"');
+  const held = hold(world, 'Fetch');
+  await world.send('x=1');
+  const release = await held;
+  await deleteAndCompact(world);
+  await world.copy();
+  release();
+  run.input.write('yes\n');
+  const { code } = await run.ended;
+  expect(code).toBe(1);
+});
+
+test('a small compacted topic is followed while a large one is copied', async () => {
+  const world = await importWorld({
+    t: { partitionCount: 1, configs: { ...COMPACTED, 'delete.retention.ms': 4_000 } },
+    big: { partitionCount: 1 },
+  });
+  await world.send('gone=1');
+  const producer = world.kafka.producer({ compression: 'none' });
+  for (let i = 0; i < 15; i++) await producer.send({ topic: 'big', value: 'x'.repeat(100_000) });
+  // One batch of each partition in each response, one response a second.
+  let fetches = 0;
+  world.proxy.edits.Fetch = async (response) => {
+    for (const each of fetched(response)) {
+      const [first] = splitBatches(each.records[0] ?? new Uint8Array());
+      if (first) each.records = [first.bytes];
+    }
+    if (fetches++ > 0) await sleep(1000);
+  };
+  const run = world.start('t big');
+  await eventually(() => fetches).toBeGreaterThan(1);
+  await deleteAndCompact(world);
+  delete world.proxy.edits.Fetch;
+  await run.says('has caught up');
+  await sleep(1000);
+  await run.stop();
+  const result = await world.run('t big --finish --yes');
+  expect(result.code).toBe(0);
+});
+
+test('an opening that Varve delays does not open a shorter copy', async () => {
+  const world = await importWorld();
+  await world.send('a=1');
+  let [isDown, tries] = [true, 0];
+  const callAny = Cluster.prototype.callAny;
+  vi.spyOn(Cluster.prototype, 'callAny').mockImplementation(function (method, request) {
+    if (method === backupMethods.finishRestore && request.topicIds.length > 0 && isDown) {
+      tries++;
+      return Promise.reject(new StaleError('no controller'));
+    }
+    return callAny.call(this, method, request);
+  });
+  const run = world.start('t --finish --yes');
+  await eventually(() => tries).toBeGreaterThan(0);
+  await world.send('b=2', 'c=3');
+  await eventually(() => tries).toBeGreaterThan(tries + 1);
+  isDown = false;
+  expect(await run.ended).toMatchObject({ code: 0 });
+  expect(await world.expectEqual()).toHaveLength(3);
+});
+
+test('a right copy passes although both sides drop a tombstone during a round', async () => {
+  const world = await importWorld({
+    t: {
+      partitionCount: 1,
+      configs: { ...COMPACTED, 'delete.retention.ms': 300, 'min.compaction.lag.ms': 3_600_000 },
+    },
+  });
+  for (const each of ['gone=1', 'gone', 'x=1', 'y=1', 'z=1']) {
+    await world.send(each);
+    await sleep(20);
+  }
+  await world.copy();
+  // The verifier has Kafka's first batch, and waits for Varve's. The copier goes on meanwhile.
+  world.proxy.edits.Fetch = (response) => {
+    delete world.proxy.edits.Fetch;
+    for (const each of fetched(response)) each.records = [splitBatches(each.records[0])[0].bytes];
+  };
+  const [reached, released] = [Promise.withResolvers(), Promise.withResolvers()];
+  const held = reached.promise;
+  const call = Cluster.prototype.call;
+  vi.spyOn(Cluster.prototype, 'call').mockImplementation(async function (...all) {
+    if (all[1] === backupMethods.readBatches) {
+      reached.resolve(released.resolve);
+      await released.promise;
+    }
+    return call.apply(this, all);
+  });
+  const run = world.start('t --finish --yes');
+  const release = await held;
+  const set = [{ name: 't', set: { 'min.compaction.lag.ms': '0' } }];
+  await world.kafka.admin().alterConfigs(set);
+  await world.client.admin().alterConfigs(set);
+  for (let n = 0; n < 40; n++) {
+    await world.send(`f${n}=1`);
+    await sleep(150);
+  }
+  release();
+  const result = await run.ended;
+  expect(result.code).toBe(0);
 });

@@ -4,7 +4,13 @@ import { Kafka, logLevel } from 'kafkajs';
 import { expect, test } from 'vitest';
 import { command } from '../support/command.ts';
 import { example } from '../support/examples.ts';
-import { eventually, fetched, importWorld, recordsOf } from '../support/import-world.ts';
+import {
+  COMMITTED_READ,
+  eventually,
+  fetched,
+  importWorld,
+  recordsOf,
+} from '../support/import-world.ts';
 import { entryOf, finished, LineOutput, TemporaryFolder } from '../support/processes.ts';
 
 const offsetsOf = async (client, group) =>
@@ -140,8 +146,7 @@ test('an offset that is committed during the cut-over is not missed', async () =
     world.kafka.admin().resetGroupOffsets('g', [{ topic: 't', partition: 0, to: { offset: to } }]);
   await reset(1);
   let reads = 0;
-  // The plan reads first.
-  world.proxy.edits.OffsetFetch = () => ++reads === 2 && reset(2);
+  world.proxy.edits.OffsetFetch = () => ++reads === COMMITTED_READ && reset(2);
   await world.finish();
   expect(await offsetsOf(world.client, 'g')).toEqual([2]);
 });

@@ -17,6 +17,9 @@ export const COMPACTED = {
   'segment.ms': 1,
 };
 
+/** Which read of the groups' offsets a finish writes to Varve. The plan and a first look come before. */
+export const COMMITTED_READ = 3;
+
 export const eventually = (read) => expect.poll(read, PATIENTLY);
 
 /** A broker whose Kafka listener plays Kafka behind a proxy, and one to import into. */

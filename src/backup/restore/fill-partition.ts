@@ -3,7 +3,7 @@ import { mapLimited } from '../../env/concurrency.ts';
 import { liveTopic, type TopicImage } from '../../metadata/image.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
-import type { LedPartition, RestoreBatchesResponse } from '../../rpc/generated/varve/v1/backup.ts';
+import type { PartitionEnd, RestoreBatchesResponse } from '../../rpc/generated/varve/v1/backup.ts';
 import type { Method } from '../../rpc/method.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
@@ -118,13 +118,24 @@ function append(
   return callLeader(cluster, topic, partition, backupMethods.restoreBatches, request);
 }
 
+export async function spanOf(
+  cluster: Cluster,
+  topic: ClosedTopic,
+  partition: number,
+): Promise<PartitionEnd> {
+  const place = { topicId: topic.topicId, partition, leaderEpoch: -1 };
+  const request = { partitions: [{ place, copiedTo: 0 }], cutId: '' };
+  return (await callLeader(cluster, topic, partition, backupMethods.findEnds, request))
+    .partitions[0]!;
+}
+
 /** Calls the leader of a closed partition, also through a failover. */
 export function callLeader<Request, Response>(
   cluster: Cluster,
   { name, topicId }: ClosedTopic,
   partition: number,
   method: Method<Request, Response>,
-  request: Omit<Request, 'place'> | ((place: LedPartition) => Request),
+  request: Omit<Request, 'place'>,
 ): Promise<Response> {
   return cluster.withImage(async (image) => {
     const topic = liveTopic(image, topicId);
@@ -132,8 +143,7 @@ export function callLeader<Request, Response>(
     const leader = topic.partitions[partition]?.leader ?? null;
     if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);
     const place = { topicId, partition, leaderEpoch: -1 };
-    const whole = typeof request === 'function' ? request(place) : { ...request, place };
-    return await cluster.call(leader, method, whole as Request);
+    return await cluster.call(leader, method, { ...request, place } as Request);
   });
 }
 

@@ -7,7 +7,7 @@ import { RecordCursor } from '../../records/record-cursor.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
-import { appendPaced, type ClosedTopic, callLeader } from '../restore/fill-partition.ts';
+import { appendPaced, type ClosedTopic, callLeader, spanOf } from '../restore/fill-partition.ts';
 
 const PART_BYTES = 256 * 1024;
 /** The key of a record: which part it is of how many, and the name of its file. */
@@ -50,6 +50,10 @@ export class FileLog {
     return this.#places.has(name);
   }
 
+  get names(): Iterable<string> {
+    return this.#places.keys();
+  }
+
   async get(name: string): Promise<Uint8Array | undefined> {
     const place = this.#places.get(name);
     if (place === undefined) return undefined;
@@ -83,7 +87,7 @@ export class FileLog {
     return this.#queue.run(async () => {
       await this.#flush();
       this.#end = await this.#append(new Uint8Array(0));
-      const { startOffset, endOffset } = await this.#span();
+      const { startOffset, endOffset } = await spanOf(this.#cluster, this.#topic, this.#partition);
       // The partition was created again.
       if (endOffset < this.#readTo) {
         this.#readTo = 0;
@@ -138,20 +142,6 @@ export class FileLog {
   #append(batches: Uint8Array, startOffset = 0): Promise<number> {
     const request = { batches, unchecked: false, startOffset };
     return appendPaced({ cluster: this.#cluster }, this.#topic, this.#partition, request);
-  }
-
-  async #span(): Promise<{ startOffset: number; endOffset: number }> {
-    const { partitions } = await callLeader(
-      this.#cluster,
-      this.#topic,
-      this.#partition,
-      backupMethods.findEnds,
-      (place) => ({
-        partitions: [{ place, copiedTo: 0 }],
-        cutId: '',
-      }),
-    );
-    return partitions[0]!;
   }
 
   async *#records(from: number, endOffset: number): AsyncIterable<RecordCursor> {

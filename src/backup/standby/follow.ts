@@ -98,7 +98,7 @@ async function poll(
   if (await isPromoted(deps)) return 'promoted';
   const ids = await archive.someIds();
   const chosen = choice.choose(ids, cluster.env.clock.monotonicMs());
-  if (applied?.id === chosen) return applied;
+  if (applied?.id === chosen && (await files.kept?.isWhole()) !== false) return applied;
   const selection = await selectNewest(archive, [chosen], {});
   const { manifest } = selection;
   const snapshot = await cluster.snapshot();
@@ -132,8 +132,14 @@ async function poll(
 
   const wanted = wantedTopics(selection, snapshot, options);
   const isFilled = applied?.id === standby.backup;
-  const stage = (rests: readonly Rest[]): Promise<Archive> =>
-    kept?.keep(manifest, rests).then(() => kept) ?? prefetch(deps, rests);
+  const stage = async (rests: readonly Rest[]): Promise<Archive> => {
+    if (await kept?.keep(manifest, rests)) return kept!;
+    if (kept)
+      warn(
+        'the standby is far behind, so until it has caught up, it can be promoted only with the destination',
+      );
+    return await prefetch(deps, rests);
+  };
   try {
     const { matches, archive: cached } = await advance(
       deps,

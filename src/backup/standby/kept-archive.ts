@@ -1,6 +1,6 @@
 import { crc32c } from '../../codec/crc32c.ts';
-import { forEachLimited } from '../../env/concurrency.ts';
-import { type MetadataImage, topicByName } from '../../metadata/image.ts';
+import { forEachSettled } from '../../env/concurrency.ts';
+import { type MetadataImage, SCHEDULED_TOPIC, topicByName } from '../../metadata/image.ts';
 import { STANDBY_FILES_TOPIC } from '../../metadata/standby-files.ts';
 import { METADATA_VERSION, STANDBY_FILES_LEVEL } from '../../model/features.ts';
 import type { TopicId } from '../../model/ids.ts';
@@ -10,10 +10,19 @@ import { Archive, manifestName } from '../archive.ts';
 import { StaleError } from '../cluster.ts';
 import type { BackupDeps } from '../copies.ts';
 import { BackupError, NotKeptError } from '../errors.ts';
-import { type Chunk, chunksOf, type Entry, fileName, isPage, type Manifest } from '../manifest.ts';
+import {
+  type Chunk,
+  chunksOf,
+  type Entry,
+  fileName,
+  isPage,
+  type Manifest,
+  type TopicBackup,
+} from '../manifest.ts';
 import { pieceBytesOf } from '../restore/carry-out.ts';
 import { historiesOf } from '../restore/history.ts';
 import { AT_A_TIME, Transfer } from '../transfer.ts';
+import { extentOf } from './copy.ts';
 import { FileLog } from './file-log.ts';
 import { type Rest, stateOf } from './prefetch.ts';
 import type { StandbyWriter } from './standby-writer.ts';
@@ -38,7 +47,9 @@ export const canKeepFiles = ({ features }: MetadataImage): boolean =>
  */
 export class KeptArchive extends Archive {
   readonly topicId: TopicId;
-  /** The second has the records that may be erased, which leave as soon as the copies have them. */
+  /** All new records go to one partition, so after a long pause they may not fit. */
+  maxRecordBytes: number = 1024 ** 3;
+  /** The second has records, which leave as soon as the copies have them, as they may be erased. */
   readonly #logs: readonly [FileLog, FileLog];
   readonly #deps: BackupDeps;
   /** The names that the last `keep` has needed. */
@@ -113,11 +124,22 @@ export class KeptArchive extends Archive {
   /**
    * Stores what the standby lacks of a backup, and so checks those files.
    *
-   * @param rests the records that the copies lack
+   * @param all the records that the copies lack
+   * @returns false if they are too many, so that it has kept only those which a follower leaves out
    */
-  async keep(manifest: Manifest, rests: readonly Rest[]): Promise<void> {
+  async keep(manifest: Manifest, all: readonly Rest[]): Promise<boolean> {
     const { cluster, transfer } = this.#deps;
     await this.#sync();
+    let bytes = 0;
+    for (const { history, isWanted } of all)
+      for await (const chunk of this.chunks(history.folder, chunksOf(history), isWanted))
+        bytes += chunk.bytes;
+    const isFitting = bytes <= this.maxRecordBytes;
+    const rests = isFitting
+      ? all
+      : all.map(
+          ({ history }): Rest => ({ history, isWanted: ({ to }) => to > extentOf(history).end }),
+        );
     const needed = new Set<string>();
     // The bytes count as copied only when the copies have them.
     const throttle = new Transfer(cluster.env, transfer.bytesPerSecond);
@@ -128,19 +150,19 @@ export class KeptArchive extends Archive {
     ): Promise<void> => {
       needed.add(name);
       if (this.#logs.some((each) => each.has(name))) return;
-      const bytes = await read();
-      await log.put(name, bytes);
-      await throttle.moved(bytes.length, cluster.signal);
+      const file = await read();
+      await log.put(name, file);
+      await throttle.moved(file.length, cluster.signal);
     };
     const addFile = (name: string) => add(this.#logs[0], name, () => this.#deps.archive.read(name));
-    const erasable = new Set(erasableIn(manifest).map(({ folder }) => folder));
+    const lasting = lastingIn(manifest);
     const addAll = async (rest: Rest, entries: readonly Entry[]): Promise<void> => {
       const { folder } = rest.history;
-      const log = this.#logs[erasable.has(folder) ? 1 : 0];
       for (const entry of entries.filter(rest.isWanted)) {
-        if (!isPage(entry))
+        if (!isPage(entry)) {
+          const log = this.#logs[entry.to >= (lasting.get(folder) ?? Infinity) ? 0 : 1];
           await add(log, nameOf(folder, entry), () => this.readChunk(folder, entry));
-        else {
+        } else {
           const inner = await this.readPage(folder, entry);
           await addFile(fileName(folder, entry));
           await addAll(rest, inner);
@@ -150,28 +172,40 @@ export class KeptArchive extends Archive {
     const state = stateOf(manifest)
       .flatMap(historiesOf)
       .map((history) => ({ history, isWanted: () => true }));
-    await forEachLimited([...state, ...rests], AT_A_TIME, (rest) =>
+    await forEachSettled([...state, ...rests], AT_A_TIME, (rest) =>
       addAll(rest, chunksOf(rest.history)),
     );
     await addFile(manifestName(manifest.id));
     await this.#sync();
-    if ([...needed].some((name) => !this.#logs.some((log) => log.has(name))))
+    if (!this.#hasAll(needed))
       throw new StaleError(`another command has written to ${STANDBY_FILES_TOPIC}`);
     this.#needed = needed;
+    return isFitting;
   }
 
-  /**
-   * Drops the files of earlier backups, once the copies have reached the one that was kept last. Its
-   * newest records stay, as they tell which scheduled records have arrived.
-   */
-  async trim(manifest: Manifest): Promise<void> {
-    const tails = new Set(
-      erasableIn(manifest).flatMap(({ folder, tail }) =>
-        tail.map((chunk) => nameOf(folder, chunk)),
-      ),
+  /** Drops what is no longer needed, once the copies have reached the backup that was kept last. */
+  async trim({ id, topics }: Manifest): Promise<void> {
+    const [lasting, records] = this.#logs;
+    // Another follower is about to move the standby there.
+    if ([...lasting.names].some((name) => name.startsWith('backups/') && name > manifestName(id)))
+      return;
+    const tails = topics
+      .flatMap(historiesOf)
+      .flatMap(({ folder, tail }) => tail.map((chunk) => nameOf(folder, chunk)));
+    this.#needed = new Set([...[...this.#needed].filter((name) => lasting.has(name)), ...tails]);
+    for (const log of this.#logs) await log.trim((name) => this.#needed.has(name), log === records);
+  }
+
+  /** False if the topic was deleted, or another command has trimmed it. */
+  async isWhole(): Promise<boolean> {
+    return await this.#sync().then(
+      () => this.#hasAll(this.#needed),
+      () => false,
     );
-    await this.#logs[0].trim((name) => this.#needed.has(name), false);
-    await this.#logs[1].trim((name) => tails.has(name), true);
+  }
+
+  #hasAll(names: ReadonlySet<string>): boolean {
+    return [...names].every((name) => this.#logs.some((log) => log.has(name)));
   }
 
   async #sync(): Promise<void> {
@@ -179,14 +213,22 @@ export class KeptArchive extends Archive {
   }
 }
 
-/** Event stores, their snapshots, and dead letters. */
-const erasableIn = ({ topics }: Manifest) =>
-  topics
-    .filter(
-      ({ configs }) =>
-        configs['key.index'] !== undefined || configs[DEAD_LETTERS_SETTING] === 'true',
-    )
-    .flatMap(historiesOf);
+/**
+ * By folder, the offset from which chunks stay until the next backup: all of the state, and the newest
+ * records of each partition, which tell whether a scheduled record has arrived.
+ */
+function lastingIn(manifest: Manifest): Map<string, number> {
+  const hasSchedules = manifest.topics.some(({ name }) => name === SCHEDULED_TOPIC);
+  const mayBeErased = ({ configs }: TopicBackup): boolean =>
+    configs['key.index'] !== undefined || configs[DEAD_LETTERS_SETTING] === 'true';
+  const targets = manifest.topics.filter((topic) => hasSchedules && !mayBeErased(topic));
+  return new Map([
+    ...targets.flatMap(historiesOf).map((each) => [each.folder, extentOf(each).end] as const),
+    ...stateOf(manifest)
+      .flatMap(historiesOf)
+      .map(({ folder }) => [folder, 0] as const),
+  ]);
+}
 
 /** An archive whose only backup is the one that the standby has moved to. It reads no destination. */
 export async function keptBackup(

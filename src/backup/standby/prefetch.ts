@@ -34,7 +34,7 @@ export async function prefetch(deps: BackupDeps, rests: readonly Rest[]): Promis
   return archive;
 }
 
-async function readAll(
+export async function readAll(
   { archive, cluster, transfer }: BackupDeps,
   rests: readonly Rest[],
 ): Promise<void> {

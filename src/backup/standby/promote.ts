@@ -33,7 +33,7 @@ import { withoutCopies } from './copy.ts';
 import { canKeepFiles, KeptArchive } from './kept-archive.ts';
 import type { WantedTopic } from './match.ts';
 import { type Match, matchCopies, wantedTopics } from './match.ts';
-import { prefetch, type Rest } from './prefetch.ts';
+import { prefetch, type Rest, readAll } from './prefetch.ts';
 import {
   backupToPromote,
   checkNotPruned,
@@ -122,6 +122,18 @@ async function planPromotion(
   const topics = await mapLimited(matches, AT_A_TIME, (each) => withProgress(deps, begun, each));
   const warnings = [...promotionWarnings(image, manifest, matches, given)];
   if (options.isFromStandby) {
+    // The follower must not be stopped for a promotion that cannot end.
+    await readAll(
+      deps,
+      topics.flatMap((topic) =>
+        topic.histories.map(
+          (history, at): Rest => ({
+            history,
+            isWanted: ({ to }) => to > (topic.present?.ends[at] ?? 0),
+          }),
+        ),
+      ),
+    );
     const ageMs = Math.max(0, cluster.env.clock.wallMs() - manifest.timeMs);
     warnings.push(
       `the standby opens as the original was at ${utcText(manifest.timeMs)}, ${spanText(ageMs)} ago; what later backups have is left out for good`,

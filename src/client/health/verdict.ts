@@ -33,7 +33,7 @@ function unlessCutOff(found: Problem, { reported }: HealthFacts): Problem {
   const cutOff = reported.flatMap(({ kind, nodeIds }) =>
     kind === 'handshake-failed' ? nodeIds : [],
   );
-  const advisesStart = /(^|; )start /.test(found.nextStep);
+  const advisesStart = /(^|; )start (it|nodes?|a majority)\b/.test(found.nextStep);
   return advisesStart && cutOff.length > 0 && found.nodeIds.every((id) => cutOff.includes(id))
     ? { ...found, nextStep: 'the nodes run; first mend the TLS handshakes between them' }
     : found;

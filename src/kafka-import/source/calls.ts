@@ -93,9 +93,12 @@ export interface Responses {
     }[];
   }>;
   listGroups: Outcome<{ groups: ListedGroup[] }>;
-  describeGroups: { groups: Outcome<{ members: { memberMetadata: Uint8Array }[] }>[] };
+  describeGroups: {
+    groups: Outcome<{ groupId: string; members: { memberMetadata: Uint8Array }[] }>[];
+  };
   consumerGroupDescribe: {
     groups: Outcome<{
+      groupId: string;
       members: {
         subscribedTopicNames: string[];
         assignment: { topicPartitions: { topicName: string }[] };

@@ -44,13 +44,14 @@ export async function readGroups(kafka: Kafka, topics: ReadonlySet<string>): Pro
     shareGroupIds.push(...(byType.get(true) ?? []).map(({ groupId }) => groupId));
     for (const some of partsOf(byType.get(false) ?? [])) {
       const offsetsOf = await readOffsets(ask, some, topics);
-      for (const group of some) {
-        const { groupId } = group;
+      const readBy = await readSubscriptions(ask, some);
+      for (const { groupId, groupState } of some) {
         const offsets = offsetsOf.get(groupId);
         if (offsets === undefined)
           throw new StaleError(`Kafka tells no offsets of group ${groupId}`);
         const isBusy =
-          (await topicsReadBy(ask, group))?.some((each) => topics.has(each)) ?? offsets.length > 0;
+          hasMembers({ groupState }) &&
+          (readBy.get(groupId)?.some((each) => topics.has(each)) ?? offsets.length > 0);
         if (isBusy || offsets.length > 0) groups.set(groupId, { groupId, offsets, isBusy });
       }
     }
@@ -103,23 +104,40 @@ async function readOffsets(
   return found;
 }
 
-/** Undefined if the group has members, and Kafka does not say what they read. */
-async function topicsReadBy(
+const hasMembers = ({ groupState }: Pick<ListedGroup, 'groupState'>): boolean =>
+  !['Empty', 'Dead'].includes(groupState);
+
+/** The topics that the members of each group read, as far as Kafka says. */
+async function readSubscriptions(
   ask: Ask,
-  { groupId, groupState, groupType, protocolType }: ListedGroup,
-): Promise<string[] | undefined> {
-  if (['Empty', 'Dead'].includes(groupState)) return [];
-  if (protocolType !== CONSUMER_PROTOCOL) return undefined;
-  if (groupType.toLowerCase() === 'consumer') {
-    const [group] = (await ask('consumerGroupDescribe', { groupIds: [groupId] })).groups;
-    if (group?.errorCode !== Errors.NONE.code) return undefined;
-    return group.members.flatMap(({ subscribedTopicNames, assignment }) => [
-      ...subscribedTopicNames,
-      ...assignment.topicPartitions.map(({ topicName }) => topicName),
-    ]);
-  }
-  const [group] = (await ask('describeGroups', { groups: [groupId] })).groups;
-  // Kafka leaves the subscriptions out during a rebalance.
-  const all = group?.members.map(({ memberMetadata }) => subscribedTopics(memberMetadata)) ?? [];
-  return all.length > 0 && all.every(Boolean) ? all.flatMap((each) => [...each!]) : undefined;
+  groups: readonly ListedGroup[],
+): Promise<Map<string, string[]>> {
+  const idsOf = (isModern: boolean): string[] =>
+    groups
+      .filter((group) => hasMembers(group) && group.protocolType === CONSUMER_PROTOCOL)
+      .flatMap(({ groupId, groupType }) =>
+        (groupType.toLowerCase() === 'consumer') === isModern ? groupId : [],
+      );
+  const [groupIds, classicIds] = [idsOf(true), idsOf(false)];
+  const found = new Map<string, string[]>();
+  if (groupIds.length > 0)
+    for (const { groupId, members } of (await ask('consumerGroupDescribe', { groupIds })).groups) {
+      const topics = members.flatMap(({ subscribedTopicNames, assignment }) => [
+        ...subscribedTopicNames,
+        ...assignment.topicPartitions.map(({ topicName }) => topicName),
+      ]);
+      if (members.length > 0) found.set(groupId, topics);
+    }
+  if (classicIds.length > 0)
+    for (const { groupId, members } of (await ask('describeGroups', { groups: classicIds }))
+      .groups) {
+      // Kafka leaves the subscriptions out during a rebalance.
+      const all = members.map(({ memberMetadata }) => subscribedTopics(memberMetadata));
+      if (all.length > 0 && all.every(Boolean))
+        found.set(
+          groupId,
+          all.flatMap((each) => [...each!]),
+        );
+    }
+  return found;
 }

@@ -3,7 +3,7 @@ import { BackupError } from '../../backup/errors.ts';
 import type { Transfer } from '../../backup/transfer.ts';
 import { CorruptError } from '../../codec/reader.ts';
 import { delay } from '../../env/abortable.ts';
-import { forEachLimited } from '../../env/concurrency.ts';
+import { forEachSettled } from '../../env/concurrency.ts';
 import { idBytes, idText } from '../../kafka/topics.ts';
 import { partitionName, type TopicId } from '../../model/ids.ts';
 import { BatchView, batchSizeAt, UnsupportedMagicError } from '../../records/batch-view.ts';
@@ -45,18 +45,11 @@ export interface Reader {
 }
 
 /** A failure that may pass waits for the other items, so that one partition holds up no other. */
-export async function forAll<T>(
+export const forAll = <T>(
   items: Iterable<T>,
   limit: number,
   work: (item: T) => Promise<void>,
-): Promise<void> {
-  const errors: unknown[] = [];
-  const isFinal = (error: unknown): boolean => !isPassing(error);
-  await forEachLimited(items, limit, async (item) => {
-    if (!errors.some(isFinal)) await work(item).catch((error) => errors.push(error));
-  });
-  if (errors.length > 0) throw errors.find(isFinal) ?? errors[0];
-}
+): Promise<void> => forEachSettled(items, limit, work, isPassing);
 
 /** Runs `work` for the items of each leader. */
 export const atLeaders = <T extends { readonly place: KafkaPartition }>(
@@ -108,13 +101,19 @@ export async function listSpans(ask: Ask, places: readonly KafkaPartition[]): Pr
   return starts.map((start, at) => ({ start, stable: stables[at]!, end: ends[at]! }));
 }
 
-/** Feeds the readers of one leader, with one fetch at a time for all of them. */
+/**
+ * Feeds the readers of one leader, with one fetch at a time for all of them.
+ *
+ * @param forMs after so long it begins no other fetch
+ */
 export async function read(
   { env, signal, brokerIds }: Kafka,
   ask: Ask,
   readers: readonly Reader[],
   transfer: Transfer,
+  forMs: number = Infinity,
 ): Promise<void> {
+  const endMs = env.clock.monotonicMs() + forMs;
   const maxBytes = Math.ceil(
     Math.min(FETCH_BYTES, Math.min(ALL_BYTES, transfer.bytesPerSecond) / brokerIds.length),
   );
@@ -123,9 +122,10 @@ export async function read(
   const waiting = new Map(
     readers
       .filter(({ offset, to }) => offset < to)
+      .sort((a, b) => a.to - a.offset - (b.to - b.offset))
       .map((each) => [keyOf(each.place.topicId, each.place.partition), each]),
   );
-  while (waiting.size > 0) {
+  while (waiting.size > 0 && env.clock.monotonicMs() < endMs) {
     const response = await ask('fetch', {
       maxBytes,
       isolationLevel: READ_COMMITTED,

@@ -45,12 +45,23 @@ export function followRenewals(
   tls.whenRenewed?.(() => server.setSecureContext(secureContextOf(tls)));
   if (tls.ca === undefined) return;
   const sockets = new Set<TLSSocket>();
+  /** Set once one was removed, as a handshake that began before may end later. */
+  let left: readonly X509Certificate[] | undefined;
+  const check = (socket: TLSSocket): void => {
+    if (left && !isTrusted(socket.getPeerCertificate(true), left)) socket.destroy();
+  };
   server.prependListener('secureConnection', (socket) => {
-    if (socket.authorized) sockets.add(socket.once('close', () => sockets.delete(socket)));
+    if (!socket.authorized) return;
+    sockets.add(socket.once('close', () => sockets.delete(socket)));
+    // A resumed session has no chain, and its ticket is from the present context.
+    if (!socket.isSessionReused()) check(socket);
   });
-  whenAuthorityRemoved(tls, (left) => {
-    for (const socket of sockets)
-      if (!isTrusted(socket.getPeerCertificate(true), left)) socket.destroy();
+  tls.whenRenewed?.(() => {
+    left &&= certificatesIn(tls.ca);
+  });
+  whenAuthorityRemoved(tls, (authorities) => {
+    left = authorities;
+    for (const socket of sockets) check(socket);
   });
 }
 

@@ -5,7 +5,7 @@ import { formatYaml } from '../../../config/yaml-value.ts';
 import { abandon, findStrays } from '../../../kafka-import/afterwards.ts';
 import type { ImportDeps } from '../../../kafka-import/copier.ts';
 import { Import, type Imported, type ImportState } from '../../../kafka-import/import.ts';
-import { makePlan, type Plan } from '../../../kafka-import/plan/plan.ts';
+import { makePlan } from '../../../kafka-import/plan/plan.ts';
 import { readRights } from '../../../kafka-import/plan/rights.ts';
 import { readProperties } from '../../../kafka-import/properties/read-properties.ts';
 import { Kafka } from '../../../kafka-import/source/kafka.ts';
@@ -91,7 +91,8 @@ async function move(
   const { config: configs = {}, replicationFactor, skipGroup: skippedGroups = [] } = options;
   const wanted = { topics, configs, replicationFactor, skippedGroups };
   const plan = await makePlan(cluster, kafka, wanted);
-  await checkOpenTopics(deps, plan);
+  const strays = await warnOfStrays(deps, plan.openTopics);
+  if (plan.topics.length === 0 && strays > 0) throw lacksStrays();
   if (plan.topics.length === 0)
     return {
       json: { plan },
@@ -119,24 +120,36 @@ async function move(
   try {
     if (!options.finish) return await running.follow();
     const imported = await running.finish(options.yes ? async () => {} : confirm);
+    // The command may have been paused between its last look at Kafka and the opening.
+    const late = await warnOfStrays(
+      deps,
+      plan.topics.map(({ name }) => name),
+    ).catch(() => 0);
+    if (late > 0) throw lacksStrays();
     return { json: { plan, ...imported }, text: importedText(imported) };
   } finally {
     progress.stop();
   }
 }
 
-async function checkOpenTopics({ cluster, kafka, warn }: ImportDeps, plan: Plan): Promise<void> {
-  const strays = await findStrays(cluster, kafka, plan.openTopics);
+/** Returns the number of partitions that have any. */
+async function warnOfStrays(
+  { cluster, kafka, warn }: ImportDeps,
+  names: readonly string[],
+): Promise<number> {
+  const strays = await findStrays(cluster, kafka, names);
   for (const { from, to, ...place } of strays)
     warn(
       `Kafka has got offsets ${from} to ${to - 1} of ${partitionName(place)} after the cut-over`,
     );
-  if (strays.length > 0 && plan.topics.length === 0)
-    throw new CommandError(
-      ExitCode.failure,
-      'Varve lacks these records; stop their producer, and send them to Varve',
-    );
+  return strays.length;
 }
+
+const lacksStrays = (): CommandError =>
+  new CommandError(
+    ExitCode.failure,
+    'the topics are open, and Varve lacks these records; stop their producer, and send them to Varve',
+  );
 
 async function askForYes(context: CommandContext, signal: AbortSignal): Promise<void> {
   say(context, QUESTION);

@@ -376,6 +376,11 @@ export class LogDirectory {
     return this.#shared.space.lastSeen;
   }
 
+  /** As of the last check. */
+  get usableSpace(): Space {
+    return this.#shared.space.usable;
+  }
+
   log(topicPartition: TopicPartition): Log | undefined {
     return this.#logs.get(partitionName(topicPartition));
   }

@@ -8,8 +8,8 @@ export interface PartitionMarks {
   /** Its unfinished move was begun by the controller. It ends with that move. */
   readonly isAutomatic: boolean;
   /**
-   * Replicas that may have acknowledged records which the leader lacks. Nothing automatic deletes
-   * them. Each leaves the list when it is in sync, or no replica any more.
+   * Replicas that may have acknowledged records which the leader lacks. No move deletes
+   * them. Each leaves the list when it is in sync, or an operator moves it away.
    */
   readonly heldFor: readonly NodeId[];
 }
@@ -73,13 +73,12 @@ export function withCurrentMarks<Topic extends Marked>(topic: Topic, index: numb
   return isSame(before, after) ? topic : withMarks(topic, index, after);
 }
 
-/** The held replicas that an automatic move would delete. It does not end while there are any. */
+/** The held replicas that a move would delete. It does not end while there are any. */
 export const keptFromMove = (
-  { isAutomatic, heldFor }: PartitionMarks,
+  { heldFor }: PartitionMarks,
   removing: readonly NodeId[],
   isr: readonly NodeId[],
-): NodeId[] =>
-  isAutomatic ? heldFor.filter((node) => removing.includes(node) && !isr.includes(node)) : [];
+): NodeId[] => heldFor.filter((node) => removing.includes(node) && !isr.includes(node));
 
 /** The nodes that are held and those that are `added`, as far as they are replicas out of sync. */
 export const heldWith = (

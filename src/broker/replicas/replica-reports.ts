@@ -38,7 +38,7 @@ export const replicaReports = ({
     const space = await withTimeout(REPORT_MS, timers, look, undefined);
     if (space === undefined) throw new ApiError(Errors.REQUEST_TIMED_OUT, 'the broker lags');
     return {
-      ...diskSizeOf(space),
+      ...diskSizeOf(logs.usableSpace),
       lacksBucket: tiers.problem !== undefined,
       replicas: Array.from(replicas.partitions(), (replica) => ({
         topicId: replica.topicId,

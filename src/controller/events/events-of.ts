@@ -1,6 +1,7 @@
 import { hasReservedPrefix, type MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { isOnline, targetOf } from '../../metadata/partition-health.ts';
+import { marksOf } from '../../metadata/repair-state.ts';
 import { type NodeId, partitionName } from '../../model/ids.ts';
 import type { EventChange } from '../../rpc/generated/varve/v1/admin.ts';
 
@@ -105,19 +106,21 @@ function leaderEvents({ topics }: MetadataImage, records: readonly MetadataRecor
     }));
 }
 
-/** The moves that the controller begins by itself. The record of each follows that of its mark. */
+/** The moves that the controller begins or redirects. A change of the marks precedes its record. */
 function moveEvents({ topics }: MetadataImage, records: readonly MetadataRecord[]): Happening[] {
-  const moves = records.flatMap((mark, at) => {
-    const [change, isMove] = [records[at + 1], mark.type === 'partition-marks' && mark.isAutomatic];
-    if (!isMove || change?.type !== 'partition-change' || change.assignment === undefined)
+  const moves = records.flatMap((change, at) => {
+    if (change.type !== 'partition-change' || change.assignment === undefined) return [];
+    const [topic, mark] = [topics.get(change.topicId), records[at - 1]];
+    const old = topic?.partitions[change.index];
+    if (old === undefined) return [];
+    const isMarked =
+      mark?.type === 'partition-marks' &&
+      mark.topicId === change.topicId &&
+      mark.index === change.index;
+    const [before, after] = [`${targetOf(old)}`, `${targetOf(change.assignment)}`];
+    if (!(isMarked ? mark : marksOf(topic!, change.index)).isAutomatic || before === after)
       return [];
-    const { name: topic, partitions } = topics.get(change.topicId)!;
-    const name = partitionName({ topic, partition: change.index });
-    return {
-      name,
-      before: `${targetOf(partitions[change.index]!)}`,
-      after: `${targetOf(change.assignment)}`,
-    };
+    return { name: partitionName({ topic: topic!.name, partition: change.index }), before, after };
   });
   if (moves.length === 0) return [];
   return [

@@ -162,8 +162,9 @@ function drainBroker(
     for (const [index, partition] of topic.partitions.entries()) {
       const target = targetOf(partition);
       if (!target.includes(nodeId)) {
-        // The operator's move may delete a held replica, which an automatic one waits for.
-        if (marksOf(topic, index).isAutomatic && partition.removing.includes(nodeId))
+        // The move becomes the operator's, and no longer waits for a held replica of this broker.
+        const { isAutomatic, heldFor } = marksOf(topic, index);
+        if ((isAutomatic || heldFor.includes(nodeId)) && partition.removing.includes(nodeId))
           moved.push(result(plan.image, topic.name, index, move(plan, topic, index, target)));
         continue;
       }
@@ -267,7 +268,13 @@ export function move(
   const canLead = (node: NodeId): boolean => isActive(image.brokers.get(node));
   const leader = before === null || isr.includes(before) ? before : (isr.find(canLead) ?? null);
   const wanted = { isr, leader, assignment };
-  return plan.add(markAndChange(image, topic, index, { isAutomatic: false, ...marks }, wanted));
+  // Only a command that comes after a hold gives up those records.
+  const heldFor = marksOf(topic, index).heldFor.filter(
+    (node) => marks.isAutomatic || target.includes(node),
+  );
+  return plan.add(
+    markAndChange(image, topic, index, { isAutomatic: false, heldFor, ...marks }, wanted),
+  );
 }
 
 /**

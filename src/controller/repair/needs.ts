@@ -36,10 +36,9 @@ function movesUnderWay(situation: Situation): Need[] {
       const state = topic.partitions[index]!;
       const kept = keptFromMove(marks, state.removing, state.isr);
       for (const node of kept) keptIds.add(node);
-      if (!marks.isAutomatic) continue;
       if (kept.length > 0) held.push(nameOf({ topic, index }));
       // The rebuilds name a move that is held up.
-      else if (holdUpsOf(situation, topic, state).length === 0)
+      else if (marks.isAutomatic && holdUpsOf(situation, topic, state).length === 0)
         partitions.push(nameOf({ topic, index }));
     }
   }
@@ -53,7 +52,7 @@ function movesUnderWay(situation: Situation): Need[] {
       isUnderWay: true,
     },
     {
-      cause: `an automatic move cannot end, as ${nodesText(nodeIds)} may have records that the leader lacks`,
+      cause: `a move cannot end, as ${nodesText(nodeIds)} may have records that the leader lacks`,
       nextStep: `start ${nodesText(nodeIds)}, or give those records up with "varve broker drain ${nodeIds.join(' ')}"`,
       partitions: held,
       nodeIds,

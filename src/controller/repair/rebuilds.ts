@@ -5,6 +5,7 @@ import { nodesText } from '../../model/problems.ts';
 import { Balancer, type Planning } from '../../placement/balance.ts';
 import type { Broker, Layout } from '../../placement/layout.ts';
 import { bestPlace, overlap, spreadGain } from '../../placement/rule.ts';
+import { isCordoned } from '../brokers/cordon.ts';
 import { holdUpsOf } from './hold-ups.ts';
 import { type Need, ROOM_SHARE, type Situation } from './situation.ts';
 import { type Entry, mayMove, moveOf, nameOf, workspaceOf } from './workspace.ts';
@@ -91,9 +92,10 @@ function rebuild(
   const shared = (broker: Broker): number => overlap(placed.replicas, broker, target);
   const leaving = allLeaving.filter((each) => shared(each) === Math.min(...allLeaving.map(shared)));
   const running = leaving.filter(({ isRunning }) => isRunning);
+  const ways = running.length > 0 ? running : leaving;
   // A drain waits instead, as nothing would begin it again.
-  const ways = running.length > 0 ? running.filter(({ gives }) => gives) : leaving;
-  const back = target && bestPlace(placed, ways, target);
+  const open = ways.filter(({ nodeId }) => !isCordoned(image, nodeId as NodeId));
+  const back = target && bestPlace(placed, open, target);
   if (back) return void placed.move(target, back);
   const fits = (to: Broker): boolean =>
     to.takes &&

@@ -44,9 +44,18 @@ export interface RepairerDeps extends PeriodicTaskDeps {
 export class Repairer {
   readonly #deps: RepairerDeps;
   readonly #needs = new Latest((situation) => inSlices(needsOf(situation), this.#deps));
-  readonly #weaknesses = new Latest((situation) =>
-    inSlices(weaknessesOf(situation, this.#deps.listedIds), this.#deps),
-  );
+  readonly #weaknesses = new Latest(async (situation) => {
+    const find = (known: Situation) =>
+      inSlices(weaknessesOf(known, this.#deps.listedIds), this.#deps);
+    const assumed = await find(situation);
+    // A rebalance is advised only if the replicas fit, and only the brokers know their sizes.
+    const advisesMoves = assumed.some(
+      ({ kind }) => kind === 'broker-empty' || kind === 'replicas-together',
+    );
+    return advisesMoves
+      ? await find({ ...situation, evidence: await this.#gather(situation) })
+      : assumed;
+  });
   readonly #tickMs: number;
   #task: PeriodicTask | undefined;
   #restUntilMs = Number.NEGATIVE_INFINITY;

@@ -17,9 +17,9 @@ export function* weaknessesOf(
   listedIds: readonly NodeId[],
 ): Planning<Finding[]> {
   const { layout, entries } = yield* workspaceOf(situation);
-  // As for a command, which waits for no broker to prove itself, and ignores room.
+  // As for a command, which waits for no broker to prove itself.
   for (const broker of layout.brokers)
-    Object.assign(broker, { takes: broker.gives, roomBytes: Number.POSITIVE_INFINITY });
+    broker.takes = broker.gives && !situation.image.degradedBrokers.has(broker.nodeId as NodeId);
   for (const { placed, marks, topic } of entries)
     yield void Object.assign(placed, { isFixed: marks.isPinned || topic.deletion !== undefined });
   const byItself = situation.repairMode === 'balance' ? ', if the controller does not do it' : '';
@@ -51,6 +51,7 @@ function* fillable({ brokers }: Layout, entries: readonly Entry[]): Planning<num
   for (const { placed } of entries) {
     if (empty.size === 0) break;
     const canGet = (to: Broker): boolean =>
+      to.roomBytes >= placed.bytes &&
       placed.replicas.some(
         (from) => from.gives && from.replicas > 1 && spreadGain(placed, from, to) >= 0,
       );

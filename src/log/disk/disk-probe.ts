@@ -14,7 +14,7 @@ export interface DiskProbeDependencies {
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly reporter: Pick<LogReporter, 'warn'>;
-  readonly space: Pick<DiskSpace, 'refresh' | 'isShort' | 'missingBytes' | 'lastSeen'>;
+  readonly space: Pick<DiskSpace, 'refresh' | 'isShort' | 'missingBytes' | 'usable'>;
 }
 
 /**
@@ -65,7 +65,7 @@ export class DiskProbe {
       latencyMs,
       isFull: space.isShort,
       hasSpace: space.missingBytes === 0,
-      ...diskSizeOf(space.lastSeen),
+      ...diskSizeOf(space.usable),
     };
   }
 

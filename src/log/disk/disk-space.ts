@@ -82,6 +82,15 @@ export class DiskSpace {
     return { freeBytes: this.#freeBytes, totalBytes: this.#totalBytes };
   }
 
+  /** The same without the reserve: what replicas can use. */
+  get usable(): Space {
+    const reserve = this.#reserveBytes;
+    return {
+      freeBytes: Math.max(0, this.#freeBytes - reserve),
+      totalBytes: Math.max(0, this.#totalBytes - reserve),
+    };
+  }
+
   /** Whether the last check found no space for records. */
   get isShort(): boolean {
     return this.#isShort;

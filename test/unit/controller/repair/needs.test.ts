@@ -342,27 +342,28 @@ describe('a witness that was given up', () => {
     return model;
   }
 
-  function heldInMove() {
+  function heldInMove(isAutomatic = true) {
     const model = withTopic('abbc', [1, 2, 3]);
-    model.plan((plan) =>
-      move(plan, topicByName(model.image, 't'), 0, [1, 2, 4], { isAutomatic: true }),
-    );
+    model.plan((plan) => move(plan, topicByName(model.image, 't'), 0, [1, 2, 4], { isAutomatic }));
     expect(giveUp(afterPowerCut(model))).toBeNull();
     model.sync();
     expect(model.partitions[0]).toMatchObject({ isr: [1, 2, 4], removing: [3] });
     return model;
   }
 
-  test('is not deleted by a move that was under way, until it is in sync', () => {
-    const model = heldInMove();
-    expect(model.needs()).toMatchObject([{ nextStep: expect.stringContaining('drain 3') }]);
-    model.start(3);
-    model.sync();
-    expect(model.partitions[0].replicas).toEqual([1, 2, 4]);
-  });
+  test.each([true, false])(
+    'is not deleted by an earlier move (automatic: %s), until it is in sync',
+    (isAutomatic) => {
+      const model = heldInMove(isAutomatic);
+      expect(model.needs()).toMatchObject([{ nextStep: expect.stringContaining('drain 3') }]);
+      model.start(3);
+      model.sync();
+      expect(model.partitions[0].replicas).toEqual([1, 2, 4]);
+    },
+  );
 
-  test('is deleted by the drain that health advises', () => {
-    const model = heldInMove();
+  test.each([true, false])('is deleted by the drain that health advises (%s)', (isAutomatic) => {
+    const model = heldInMove(isAutomatic);
     model.plan((plan) => reassignPartitions(plan, { partitions: [], topics: [], drained: [3] }));
     expect(model.partitions[0].replicas).toEqual([1, 2, 4]);
   });
@@ -379,6 +380,25 @@ describe('a witness that was given up', () => {
     const model = afterPowerCut(withTopic('abc', [1, 2, 3]), [1]);
     expect(giveUp(model).detail).toContain('needs half of its replicas');
   });
+});
+
+test('a drain whose target is full is not taken back while its broker restarts', async () => {
+  const model = withTopic('    ', [1, 2, 3]);
+  model.nodes.get(4).totalBytes = 100;
+  model.plan((plan) => reassignPartitions(plan, { partitions: [], topics: [], drained: [3] }));
+  model.fill(4, 1);
+  model.crash(3);
+  await model.step();
+  expect(model.targets('t')).toBe('124');
+});
+
+test('no rebalance is advised for a broker that has no room for any replica', () => {
+  const model = RepairModel.of('   ');
+  model.create('t', 2, 3, 50);
+  model.join('', { totalBytes: 60 });
+  expect(model.weaknesses()).toEqual([]);
+  model.nodes.get(4).totalBytes = 100;
+  expect(model.weaknesses()).toMatchObject([{ kind: 'broker-empty' }]);
 });
 
 describe('balancing', () => {

@@ -8,7 +8,7 @@ async function probed() {
   const probe = new DiskProbe('', {
     ...machine.env,
     reporter: { warn: (_, message) => warnings.push(message) },
-    space: { refresh: async () => {}, isShort: true, missingBytes: 1, lastSeen: {} },
+    space: { refresh: async () => {}, isShort: true, missingBytes: 1, usable: {} },
   });
   const pass = (ms: number) => machine.scheduler.run(machine.scheduler.nowMs + ms);
   /** The highest latency that heartbeats report in this time. */

@@ -126,3 +126,10 @@ test.each([
   }
   expect(disk.free).toBe(floor + 3);
 });
+
+test('the reserve is no part of what replicas can use', async () => {
+  disk = { ...disk, free: 900, total: 10_000 };
+  const space = spaceOf(1_000);
+  await space.refresh();
+  expect(space.usable).toEqual({ freeBytes: 0, totalBytes: 9_000 });
+});

@@ -204,3 +204,23 @@ test.each(['NOT_COORDINATOR', 'COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_NOT_A
     expect(rotates).toEqual([false, false, true, true]);
   },
 );
+
+test('a reset names the id of its topic, so that a coordinator that lags cannot take a namesake', async () => {
+  const { env, scheduler } = simulatedEnv({ seed: 1 });
+  const place = { topic: 't', partition: 0 };
+  const sent = [];
+  const channels = {
+    channelOf: () => ({}),
+    callAny: async () => ({ nodeId: 1 }),
+    callNode: async (_, __, { offsets = [] }) => {
+      sent.push(...offsets);
+      return { members: [], offsets };
+    },
+  };
+  const groups = new GroupAdmin(30_000, new CoordinatorCalls(30_000, env, channels), {
+    describeTopics: async () => [{ name: 't', topicId: 'new' }],
+    listOffsets: async () => [{ ...place, offset: 3 }],
+  });
+  await scheduler.complete(groups.resetOffsets('g', [{ ...place, to: 'latest' }], {}));
+  expect(sent).toMatchObject([{ offset: 3, topicId: 'new' }]);
+});

@@ -1,23 +1,17 @@
 import { isDeepStrictEqual } from 'node:util';
-import { StaleError } from '../backup/cluster.ts';
-import { BackupError } from '../backup/errors.ts';
-import { callCoordinator } from '../backup/restore/write-progress.ts';
 import { partsOf } from '../client/cluster/leader-calls.ts';
-import { VarveError } from '../client/errors.ts';
 import { delay } from '../env/abortable.ts';
 import { partitionName } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
-import { backupMethods, groupMethods } from '../rpc/api/services.ts';
-import { type Copier, closedTopic, type ImportDeps } from './copier.ts';
+import { backupMethods } from '../rpc/api/services.ts';
+import type { Copier, ImportDeps } from './copier.ts';
 import { type KafkaGroup, readGroups } from './source/groups.ts';
-import { forAll } from './source/read-logs.ts';
 import type { Verifier } from './verifier.ts';
+import { Obstacle, writeOffsets } from './write-offsets.ts';
 
 /** Kafka must not change for this long. */
 const QUIET_MS = 1_000;
 const BETWEEN_LOOKS_MS = 250;
-const GROUPS_AT_A_TIME = 16;
-const OVERTAKEN = 'another restore or import is ending at the same time';
 
 export interface CutOverDeps extends ImportDeps {
   readonly copier: Copier;
@@ -33,8 +27,14 @@ export interface Moment {
   readonly groups: readonly KafkaGroup[];
 }
 
-/** Something that the operator or time must change. */
-class Obstacle extends Error {}
+/** Writes the offsets once while the clients still run, so that what Varve refuses shows early. */
+export async function tryOffsets(deps: CutOverDeps): Promise<void> {
+  await deps.copier
+    .endure(() => writeOffsets(deps, () => groupsOf(deps, false)))
+    .catch((error: unknown) => {
+      if (!(error instanceof Obstacle)) throw error;
+    });
+}
 
 /** Waits until Kafka is quiet, gives the groups their offsets, and opens the topics. */
 export async function cutOver(deps: CutOverDeps): Promise<Moment> {
@@ -55,14 +55,7 @@ async function prepare(deps: CutOverDeps): Promise<Moment> {
   await copier.copySettings((await cluster.snapshot()).image);
   const { ends } = await look(deps);
   const quietFromMs = clock.monotonicMs();
-  const restoreEpoch = await fenceOtherRuns(deps);
-  const before = { ends, groups: await groupsOf(deps) };
-  try {
-    await forAll(before.groups, GROUPS_AT_A_TIME, (group) => commit(deps, group, restoreEpoch));
-  } catch (error) {
-    if ((await epochOf(deps)) === restoreEpoch) throw error;
-    throw new StaleError(OVERTAKEN);
-  }
+  const before = { ends, groups: await writeOffsets(deps, () => groupsOf(deps, true)) };
   await copier.refresh();
   await delay(Math.max(0, quietFromMs + QUIET_MS - clock.monotonicMs()), timers, cluster.signal);
   const after = await look(deps);
@@ -78,30 +71,19 @@ async function prepare(deps: CutOverDeps): Promise<Moment> {
   return after;
 }
 
-/** Raises the restore epoch, so that a run that has read offsets before can no longer write them. */
-async function fenceOtherRuns(deps: CutOverDeps): Promise<number> {
-  const raised = (await epochOf(deps)) + 1;
-  await deps.cluster.callAny(backupMethods.finishRestore, { topicIds: [], origins: [] });
-  if ((await epochOf(deps)) === raised) return raised;
-  throw new StaleError(OVERTAKEN);
-}
-
-/** @throws BackupError if another run has opened the topics */
-async function epochOf({ cluster, copier }: CutOverDeps): Promise<number> {
-  const { image } = await cluster.snapshot();
-  for (const topic of copier.topics) closedTopic(image, topic);
-  return image.restoreEpoch ?? 0;
-}
-
-async function groupsOf({ kafka, copier, skippedGroups }: CutOverDeps): Promise<KafkaGroup[]> {
-  const { groups } = await readGroups(kafka, new Set(copier.topics.map(({ name }) => name)));
-  return groups.filter(({ groupId }) => !skippedGroups.includes(groupId));
+async function groupsOf(
+  { kafka, copier, skippedGroups }: CutOverDeps,
+  requireStable: boolean,
+): Promise<readonly KafkaGroup[]> {
+  const topics = new Set(copier.topics.map(({ name }) => name));
+  const { groups } = await readGroups(kafka, { topics, skippedGroups, requireStable });
+  return groups;
 }
 
 /** @throws Obstacle while Kafka is visibly in use */
 async function look(deps: CutOverDeps): Promise<Moment> {
   const { copier, verifier } = deps;
-  const groups = await groupsOf(deps);
+  const groups = await groupsOf(deps, true);
   const verified = await verifier.verify();
   const busy = groups.filter(({ isBusy }) => isBusy).map(({ groupId }) => groupId);
   if (busy.length > 0)
@@ -122,34 +104,6 @@ async function look(deps: CutOverDeps): Promise<Moment> {
 
 const writtenTo = (topics: readonly string[]): Obstacle =>
   new Obstacle(`producers still write to Kafka: ${nameList([...new Set(topics)])}`);
-
-async function commit(
-  { cluster, copier }: CutOverDeps,
-  { groupId, offsets: all }: KafkaGroup,
-  restoreEpoch: number,
-): Promise<void> {
-  const topics = new Map(copier.topics.map((topic) => [topic.name, topic]));
-  const withIds = all.map((each) => {
-    const { topicId, copies } = topics.get(each.topic)!;
-    const end = copies[each.partition]?.end ?? 0;
-    if (each.offset <= end) return { ...each, topicId };
-    throw new BackupError(
-      `group ${groupId} has offset ${each.offset} in ${partitionName(each)}, which ends at ${end}, so it would skip records; reset it in Kafka, or add --skip-group ${groupId}`,
-    );
-  });
-  for (const offsets of partsOf(withIds))
-    await callCoordinator(
-      cluster,
-      groupMethods.resetOffsets,
-      { groupId, offsets, restoreEpoch },
-      (response) => response.offsets,
-    ).catch((error) => {
-      if (!VarveError.is(error) || error.code !== 'NON_EMPTY_GROUP') throw error;
-      throw new Obstacle(
-        `members of group ${groupId} already subscribe to these topics in Varve, and would miss their offsets; stop them`,
-      );
-    });
-}
 
 /**
  * Each topic remembers Kafka's ends, so that a later run can name what was written there since. The

@@ -1,6 +1,6 @@
 import { delay } from '../env/abortable.ts';
 import { Copier, type ImportDeps } from './copier.ts';
-import { cutOver } from './cut-over.ts';
+import { cutOver, tryOffsets } from './cut-over.ts';
 import type { ImportOptions, Plan } from './plan/plan.ts';
 import { Verifier } from './verifier.ts';
 
@@ -79,14 +79,6 @@ export class Import {
   /** @param confirm resolves when the operator says that the clients have stopped */
   async finish(confirm: () => Promise<void>): Promise<Imported> {
     const [copier, verifier] = [this.#copier, this.#verifier];
-    await this.#copySettings();
-    await verifier.verify();
-    const confirmed = confirm().then(() => true);
-    // So that little is left to verify during the downtime.
-    for (let round = 1; !(await Promise.race([confirmed, this.#pause(ROUND_MS)])); round++) {
-      if (round % (SETTINGS_MS / ROUND_MS) === 0) await this.#copySettings();
-      await verifier.verify();
-    }
     const { skippedGroups } = this.#options;
     const { clock } = this.#deps.cluster.env;
     const saidMs = new Map<string, number>();
@@ -96,13 +88,17 @@ export class Import {
       saidMs.set(kind, clock.monotonicMs());
       this.#say(`waiting, as ${obstacle}`);
     };
-    const { ends, groups } = await cutOver({
-      ...this.#deps,
-      copier,
-      verifier,
-      skippedGroups,
-      onWait,
-    });
+    const deps = { ...this.#deps, copier, verifier, skippedGroups, onWait };
+    await this.#copySettings();
+    await verifier.verify();
+    await tryOffsets(deps);
+    const confirmed = confirm().then(() => true);
+    // So that little is left to verify during the downtime.
+    for (let round = 1; !(await Promise.race([confirmed, this.#pause(ROUND_MS)])); round++) {
+      if (round % (SETTINGS_MS / ROUND_MS) === 0) await this.#copySettings();
+      await verifier.verify();
+    }
+    const { ends, groups } = await cutOver(deps);
     return {
       topics: copier.topics.map(({ name }, at) => ({ name, ends: ends[at]! })),
       groups: groups.map(({ groupId }) => groupId),

@@ -1,5 +1,7 @@
 import type { Cluster } from '../backup/cluster.ts';
+import { BackupError } from '../backup/errors.ts';
 import { appendPaced, type ClosedTopic, joined, spanOf } from '../backup/restore/fill-partition.ts';
+import { VarveError } from '../client/errors.ts';
 import { partitionName } from '../model/ids.ts';
 import { type Converted, convert, emptyBatches, hasHoles } from './convert.ts';
 import type { KafkaPartition } from './source/kafka.ts';
@@ -132,6 +134,11 @@ export class PartitionCopy implements Reader {
       batches: piece.length > 0 ? joined(piece) : new Uint8Array(0),
       unchecked: false,
       startOffset,
+    }).catch((error: unknown) => {
+      if (!VarveError.is(error) || error.code !== 'REQUEST_TOO_LARGE') throw error;
+      throw new BackupError(
+        `the batch at offset ${this.end} of ${partitionName(this.place)} is too large for Varve: ${error.message}; raise grpc.message.max.bytes on all nodes, and run the command again`,
+      );
     });
     this.safeEnd = Math.min(this.safeEnd, this.end);
     if (this.end > to) this.#noteUnseen();

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Kafka, logLevel } from 'kafkajs';
 import { afterEach, expect, test, vi } from 'vitest';
 import { Cluster, StaleError } from '../../src/backup/cluster.ts';
 import { crc32c } from '../../src/codec/crc32c.ts';
@@ -22,7 +23,10 @@ const place = { topic: 't', partition: 0 };
 const keysOf = async (client) => (await recordsOf(client)).map(({ key }) => key);
 
 async function expectRefusal(world, text, ended = world.run('t --finish --yes')) {
-  expect(await ended).toMatchObject({ code: 1, stderr: expect.stringContaining(text) });
+  expect(await ended).toMatchObject({
+    code: 1,
+    stderr: text instanceof RegExp ? expect.stringMatching(text) : expect.stringContaining(text),
+  });
   expect(await world.isClosed()).toBe(true);
 }
 
@@ -333,6 +337,83 @@ test('an offset beyond the end is refused, unless its group is skipped', async (
   await expectRefusal(world, 'group g has offset 7 in t-0, which ends at 0');
   await world.finish('t --skip-group g');
   expect((await world.client.admin().listGroups()).groups).toEqual([]);
+});
+
+test('offsets of a run that was given up do not outlast the cut-over', async () => {
+  const world = await importWorld({ t: { partitionCount: 2 } });
+  const admin = world.kafka.admin();
+  for (const group of ['deleted', 'skipped', 'halved'])
+    await admin.resetGroupOffsets(group, [{ topic: 't', to: 'latest' }]);
+  const offsets = async () => {
+    const { groups } = await world.client.admin().listGroups();
+    const all = await Promise.all(groups.map((g) => world.client.admin().describeGroup(g.groupId)));
+    return all.flatMap((g) => g.partitions.map(({ partition }) => `${g.groupId} ${partition}`));
+  };
+  const run = world.start('t --finish');
+  run.input.end();
+  await run.ended;
+  expect(await offsets()).toHaveLength(6);
+  await admin.deleteGroup('deleted');
+  await admin.deleteGroupOffsets('halved', [place]);
+  await world.finish('t --skip-group skipped');
+  expect(await offsets()).toEqual(['halved 1']);
+});
+
+test('a group that Varve refuses is named before the clients stop', async () => {
+  const world = await importWorld();
+  await world.kafka.admin().resetGroupOffsets('g', [{ ...place, to: { offset: 0 } }]);
+  world.proxy.edits.OffsetFetch = ({ groups }) => {
+    groups[0].topics[0].partitions[0].metadata = 'x'.repeat(5_000);
+  };
+  const text = 'raise offset.metadata.max.bytes, or add --skip-group g';
+  await expectRefusal(world, text, world.start('t --finish').ended);
+});
+
+test('offsets in an open transaction hold up neither the plan nor, if skipped, the cut-over', async () => {
+  const world = await importWorld({ t: {}, out: {} });
+  const brokers = [world.source.kafkaAddress];
+  const producer = new Kafka({ brokers, logLevel: logLevel.NOTHING }).producer({
+    transactionalId: 'service',
+  });
+  await world.kafka.admin().resetGroupOffsets('g', [{ ...place, to: { offset: 0 } }]);
+  await producer.connect();
+  const topics = [{ topic: 't', partitions: [{ partition: 0, offset: '0' }] }];
+  const transaction = await producer.transaction();
+  await transaction.sendOffsets({ consumerGroupId: 'g', topics });
+  expect((await world.run('t --dry-run')).stdout).toContain('g: 1 offset');
+  await world.finish('t --skip-group g');
+  await transaction.abort();
+  await producer.disconnect();
+});
+
+test('--all names the topics that it leaves behind', async () => {
+  const world = await importWorld();
+  world.proxy.edits.Metadata = ({ topics }) => {
+    if (topics.some(({ name }) => name === 't'))
+      topics.push({ ...topics[0], name: '__heartbeat', isInternal: false });
+  };
+  expect((await world.run('--all --dry-run')).stdout).toContain(
+    'topic __heartbeat: Varve reserves',
+  );
+  const run = world.start('--all --finish');
+  await run.says('enter "yes"');
+  await world.kafka.admin().createTopic({ name: 'late' });
+  run.input.write('yes\n');
+  expect(await run.ended).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('late was created in Kafka meanwhile'),
+  });
+  expect((await world.finish('--all')).stdout).toContain('late is open');
+});
+
+test('a batch that no request can hold is refused with its place and the setting', async () => {
+  const world = await importWorld(
+    { t: {} },
+    {},
+    { settings: { 'grpc.message.max.bytes': 2 ** 16 } },
+  );
+  await world.kafka.producer().send({ topic: 't', value: 'x'.repeat(2 ** 17) });
+  await expectRefusal(world, /offset 0 of t-0 is too large.*raise grpc.message.max.bytes/);
 });
 
 test.each([

@@ -189,7 +189,7 @@ test('abandoning deletes only unfinished copies', async () => {
 
 test.each([
   ['nope', 'Kafka has no topic nope'],
-  ['__consumer_offsets', 'belongs to the brokers'],
+  ['__consumer_offsets', 'Varve reserves the names that begin with __'],
   ['t --all', 'name the topics, or give --all'],
   ['t --config retention.mss=1', 'retention.mss'],
   ['t --config cleanup.policy=compact', 'cannot be verified'],

@@ -32,7 +32,7 @@ export async function writeOffsets(
   await forEachLimited(groups, 4 * AT_A_TIME, async (plan) => {
     const group = { groupId: plan.group, restoreEpoch };
     for (const partitions of partsOf(plan.staleOffsets))
-      await removeStale(cluster, { ...group, partitions });
+      await removeOffsets(cluster, { ...group, partitions });
     const all = plan.offsets.map((each) => ({
       ...each,
       topicId: targets.get(each.topic)!.topicId,
@@ -41,7 +41,10 @@ export async function writeOffsets(
   });
 }
 
-async function removeStale(cluster: Cluster, request: DeleteOffsetsRequest): Promise<void> {
+export async function removeOffsets(
+  cluster: Cluster,
+  request: DeleteOffsetsRequest,
+): Promise<void> {
   try {
     await callCoordinator(cluster, groupMethods.deleteOffsets, request, (all) => all.partitions);
   } catch (error) {
@@ -66,14 +69,14 @@ export async function callCoordinator<Request extends { readonly groupId: string
   method: Method<Request, Response>,
   request: Request,
   outcomesOf: (response: Response) => readonly CommittedOffset[],
-): Promise<void> {
+): Promise<Response> {
   const { groupId } = request;
   const check = (response: Response): void => {
     const failed = outcomesOf(response).find(({ error }) => error !== undefined);
     if (failed) throw errorOfMessage(failed.error!, `group ${groupId}, ${partitionName(failed)}`);
   };
   const calls = new CoordinatorCalls(COMMIT_MS, env, channels);
-  await calls.ask(groupCoordinator(groupId), method, request, { signal, check });
+  return await calls.ask(groupCoordinator(groupId), method, request, { signal, check });
 }
 
 export async function writeJobs(

@@ -3,7 +3,12 @@ import { BackupError } from '../../backup/errors.ts';
 import type { TopicSpec } from '../../client/api/admin-topics.ts';
 import { VarveError } from '../../client/errors.ts';
 import { isBeingImported } from '../../metadata/backups.ts';
-import { activeStandby, type MetadataImage, topicByName } from '../../metadata/image.ts';
+import {
+  activeStandby,
+  hasReservedPrefix,
+  type MetadataImage,
+  topicByName,
+} from '../../metadata/image.ts';
 import { targetOf } from '../../metadata/partition-health.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { IMPORT_LEVEL } from '../../model/features.ts';
@@ -36,6 +41,8 @@ export interface TopicPlan extends Omit<Settings, 'tombstoneMs'> {
 
 export interface Plan {
   readonly topics: readonly TopicPlan[];
+  /** Topics of applications whose names Varve reserves. */
+  readonly topicsLeftOut: readonly string[];
   /** The topics that an earlier run has opened. */
   readonly openTopics: readonly string[];
   readonly groups: readonly {
@@ -57,7 +64,8 @@ export async function makePlan(
   options: ImportOptions,
 ): Promise<Plan> {
   // Only once, so that a wrong address, login or name fails at once.
-  const chosen = await kafka.describe(await chooseTopics(kafka, options.topics));
+  const { names: chosenNames, reserved } = await chooseTopics(kafka, options.topics);
+  const chosen = await kafka.describe(chosenNames);
   return await cluster.retry(async () => {
     const { image } = await cluster.snapshot();
     checkTarget(image, chosen);
@@ -65,7 +73,9 @@ export async function makePlan(
       topicByName(image, name)?.restore?.isRunning === false;
     const closed = chosen.filter((topic) => !isOpen(topic));
     const names = new Set(closed.map(({ name }) => name));
-    const { groups, shareGroupIds } = await readGroups(kafka, names);
+    const { skippedGroups } = options;
+    const query = { topics: names, skippedGroups, requireStable: false };
+    const { groups, shareGroupIds } = await readGroups(kafka, query);
     const settings = await readSettings(kafka, [...names], options.configs);
     const sizes = await readSizes(kafka, closed);
     const topics: TopicPlan[] = [];
@@ -89,17 +99,15 @@ export async function makePlan(
     const neededBytes = topics
       .filter(({ configs }) => configs['remote.storage.enable'] !== 'true')
       .reduce((sum, { bytes = 0, replicationFactor }) => sum + bytes * replicationFactor, 0);
-    const { skippedGroups } = options;
     return {
       topics,
+      topicsLeftOut: reserved,
       openTopics: chosen.filter(isOpen).map(({ name }) => name),
-      groups: groups
-        .filter(({ groupId }) => !skippedGroups.includes(groupId))
-        .map(({ groupId, offsets, isBusy }) => ({
-          groupId,
-          offsetCount: offsets.length,
-          hasMembers: isBusy,
-        })),
+      groups: groups.map(({ groupId, offsets, isBusy }) => ({
+        groupId,
+        offsetCount: offsets.length,
+        hasMembers: isBusy,
+      })),
       groupsLeftOut: [
         ...skippedGroups.map((groupId) => ({ groupId, reason: 'it is skipped' })),
         ...shareGroupIds.map((groupId) => ({
@@ -116,17 +124,23 @@ export async function makePlan(
   });
 }
 
-async function chooseTopics(kafka: Kafka, given: readonly string[] | undefined): Promise<string[]> {
-  const isInternal = (name: string): boolean => name.startsWith('__');
-  const internal = given?.filter(isInternal) ?? [];
-  if (internal.length > 0)
+export async function chooseTopics(
+  kafka: Kafka,
+  given: readonly string[] | undefined,
+): Promise<{ readonly names: string[]; readonly reserved: string[] }> {
+  const refused = given?.filter(hasReservedPrefix) ?? [];
+  if (refused.length > 0)
     throw new BackupError(
-      `${nameList(internal)} belongs to the brokers; the offsets of groups move with their topics`,
+      `${nameList(refused)} cannot move, as Varve reserves the names that begin with __; the offsets of groups move with their topics`,
     );
-  const all = given ?? (await kafka.metadata(null)).topics.map(({ name }) => name).sort();
-  const names = [...new Set(all)].filter((name) => !isInternal(name));
+  const all =
+    given ??
+    (await kafka.metadata(null)).topics
+      .flatMap(({ name, isInternal }) => (isInternal ? [] : name))
+      .sort();
+  const names = [...new Set(all)].filter((name) => !hasReservedPrefix(name));
   if (names.length === 0) throw new BackupError('Kafka has no topic that this user may describe');
-  return names;
+  return { names, reserved: all.filter(hasReservedPrefix) };
 }
 
 function checkTarget(image: MetadataImage, topics: readonly KafkaTopic[]): void {

@@ -69,6 +69,7 @@ export interface Responses {
     topics: Outcome<{
       name: string;
       topicId: Uint8Array;
+      isInternal: boolean;
       partitions: { partitionIndex: number; leaderId: number; leaderEpoch: number }[];
     }>[];
   };

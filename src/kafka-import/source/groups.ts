@@ -31,8 +31,16 @@ export interface KafkaGroups {
   readonly shareGroupIds: readonly string[];
 }
 
+export interface GroupQuery {
+  readonly topics: ReadonlySet<string>;
+  readonly skippedGroups: readonly string[];
+  /** Fails while a transaction holds an offset, which is nearly always in a running service. */
+  readonly requireStable: boolean;
+}
+
 /** @throws StaleError unless every coordinator has answered */
-export async function readGroups(kafka: Kafka, topics: ReadonlySet<string>): Promise<KafkaGroups> {
+export async function readGroups(kafka: Kafka, query: GroupQuery): Promise<KafkaGroups> {
+  const { topics, skippedGroups } = query;
   const before = await coordinatorsOf(kafka);
   const groups = new Map<string, KafkaGroup>();
   const shareGroupIds: string[] = [];
@@ -40,10 +48,13 @@ export async function readGroups(kafka: Kafka, topics: ReadonlySet<string>): Pro
     const ask = kafka.at(nodeId);
     const listed = await ask('listGroups', {});
     check(listed, `list the groups of broker ${nodeId}`);
-    const byType = Map.groupBy(listed.groups, ({ protocolType }) => protocolType === 'share');
+    const byType = Map.groupBy(
+      listed.groups.filter(({ groupId }) => !skippedGroups.includes(groupId)),
+      ({ protocolType }) => protocolType === 'share',
+    );
     shareGroupIds.push(...(byType.get(true) ?? []).map(({ groupId }) => groupId));
     for (const some of partsOf(byType.get(false) ?? [])) {
-      const offsetsOf = await readOffsets(ask, some, topics);
+      const offsetsOf = await readOffsets(ask, some, query);
       const readBy = await readSubscriptions(ask, some);
       for (const { groupId, groupState } of some) {
         const offsets = offsetsOf.get(groupId);
@@ -79,11 +90,11 @@ async function coordinatorsOf(kafka: Kafka): Promise<string> {
 async function readOffsets(
   ask: Ask,
   groups: readonly ListedGroup[],
-  topics: ReadonlySet<string>,
+  { topics, requireStable }: GroupQuery,
 ): Promise<Map<string, GroupOffset[]>> {
   const response = await ask('offsetFetch', {
     groups: groups.map(({ groupId }) => ({ groupId, topics: null })),
-    requireStable: true,
+    requireStable,
   });
   const found = new Map<string, GroupOffset[]>();
   for (const group of response.groups) {

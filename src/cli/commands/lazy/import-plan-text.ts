@@ -4,7 +4,8 @@ import { counted } from '../../../model/quantities.ts';
 import { formatColumns } from '../../output/columns.ts';
 import { formatBytes } from '../../output/progress.ts';
 
-export function importPlanText({ topics, groups, groupsLeftOut, rights, disks }: Plan): string {
+export function importPlanText(plan: Plan): string {
+  const { topics, topicsLeftOut, groups, groupsLeftOut, rights, disks } = plan;
   const table = formatColumns(
     ['TOPIC', 'PARTITIONS', 'REPLICAS', 'SIZE', 'CLEANUP', 'RETENTION-MS', 'COPY'],
     topics.map(({ name, partitionCount, replicationFactor, bytes, configs, isBegun }) => [
@@ -18,6 +19,7 @@ export function importPlanText({ topics, groups, groupsLeftOut, rights, disks }:
     ]),
   );
   const staying = [
+    ...topicsLeftOut.map((name) => `topic ${name}: Varve reserves the names that begin with __`),
     ...topics.flatMap(({ name, leftOut }) =>
       leftOut.map(({ key, value, reason }) => `${key}=${value} of ${name}: ${reason}`),
     ),

@@ -5,7 +5,7 @@ import { formatYaml } from '../../../config/yaml-value.ts';
 import { abandon, findStrays } from '../../../kafka-import/afterwards.ts';
 import type { ImportDeps } from '../../../kafka-import/copier.ts';
 import { Import, type Imported, type ImportState } from '../../../kafka-import/import.ts';
-import { makePlan } from '../../../kafka-import/plan/plan.ts';
+import { chooseTopics, makePlan, type Plan } from '../../../kafka-import/plan/plan.ts';
 import { readRights } from '../../../kafka-import/plan/rights.ts';
 import { readProperties } from '../../../kafka-import/properties/read-properties.ts';
 import { Kafka } from '../../../kafka-import/source/kafka.ts';
@@ -126,10 +126,23 @@ async function move(
       plan.topics.map(({ name }) => name),
     ).catch(() => 0);
     if (late > 0) throw lacksStrays();
+    if (topics === undefined) await checkNoNewTopics(deps, plan);
     return { json: { plan, ...imported }, text: importedText(imported) };
   } finally {
     progress.stop();
   }
+}
+
+/** The others stay open, so that the next run has only the new topics to verify. */
+async function checkNoNewTopics({ cluster, kafka }: ImportDeps, plan: Plan): Promise<void> {
+  const known = new Set([...plan.openTopics, ...plan.topics.map(({ name }) => name)]);
+  const { names } = await cluster.retry(() => chooseTopics(kafka, undefined));
+  const added = names.filter((name) => !known.has(name));
+  if (added.length > 0)
+    throw new CommandError(
+      ExitCode.failure,
+      `the planned topics are open, but ${nameList(added)} was created in Kafka meanwhile; run the command again before you start the clients`,
+    );
 }
 
 /** Returns the number of partitions that have any. */

@@ -1,0 +1,132 @@
+import { StaleError } from '../backup/cluster.ts';
+import { BackupError } from '../backup/errors.ts';
+import { callCoordinator, removeOffsets } from '../backup/restore/write-progress.ts';
+import { partsOf } from '../client/cluster/leader-calls.ts';
+import { VarveError } from '../client/errors.ts';
+import { partitionName } from '../model/ids.ts';
+import { backupMethods, groupMethods } from '../rpc/api/services.ts';
+import { type Copier, closedTopic, type ImportDeps } from './copier.ts';
+import type { KafkaGroup } from './source/groups.ts';
+import { forAll } from './source/read-logs.ts';
+
+const GROUPS_AT_A_TIME = 16;
+const OVERTAKEN = 'another restore or import is ending at the same time';
+
+type Deps = ImportDeps & { readonly copier: Copier };
+
+/** Something that the operator or time must change. */
+export class Obstacle extends Error {}
+
+/**
+ * Makes the offsets of Varve's groups in the closed topics equal to those that `read` gives.
+ * Whatever else an earlier attempt has written there is removed.
+ */
+export async function writeOffsets(
+  deps: Deps,
+  read: () => Promise<readonly KafkaGroup[]>,
+): Promise<readonly KafkaGroup[]> {
+  const restoreEpoch = await fenceOtherRuns(deps);
+  const groups = await read();
+  // Only ends that are read after the offsets tell whether one is beyond its partition.
+  await deps.copier.catchUp();
+  const wanted = new Map(groups.map((group) => [group.groupId, group]));
+  try {
+    const { groups: known, errors } = await deps.cluster.client
+      .admin()
+      .listGroups(deps.cluster.limits);
+    if (errors[0]) throw new StaleError(errors[0].message);
+    await forAll(known, GROUPS_AT_A_TIME, ({ groupId }) =>
+      removeOthers(deps, groupId, wanted.get(groupId), restoreEpoch),
+    );
+    await forAll(groups, GROUPS_AT_A_TIME, (group) => commit(deps, group, restoreEpoch));
+  } catch (error) {
+    if ((await epochOf(deps)) === restoreEpoch) throw error;
+    throw new StaleError(OVERTAKEN);
+  }
+  return groups;
+}
+
+/** Raises the restore epoch, so that a run that has read offsets before can no longer write them. */
+async function fenceOtherRuns(deps: Deps): Promise<number> {
+  const raised = (await epochOf(deps)) + 1;
+  await deps.cluster.callAny(backupMethods.finishRestore, { topicIds: [], origins: [] });
+  if ((await epochOf(deps)) === raised) return raised;
+  throw new StaleError(OVERTAKEN);
+}
+
+/** @throws BackupError if another run has opened the topics */
+async function epochOf({ cluster, copier }: Deps): Promise<number> {
+  const { image } = await cluster.snapshot();
+  for (const topic of copier.topics) closedTopic(image, topic);
+  return image.restoreEpoch ?? 0;
+}
+
+async function removeOthers(
+  { cluster, copier }: Deps,
+  groupId: string,
+  wanted: KafkaGroup | undefined,
+  restoreEpoch: number,
+): Promise<void> {
+  const had = await callCoordinator(
+    cluster,
+    groupMethods.describeGroup,
+    { groupId },
+    () => [],
+  ).then(
+    ({ offsets }) => offsets,
+    (error: unknown) => {
+      // The import cannot have written to a group that it may not see.
+      if (hasCode(error, 'GROUP_ID_NOT_FOUND', 'GROUP_AUTHORIZATION_FAILED')) return [];
+      throw error;
+    },
+  );
+  const topics = new Set(copier.topics.map(({ name }) => name));
+  const kept = new Set(wanted?.offsets.map(partitionName));
+  const others = had.filter((each) => topics.has(each.topic) && !kept.has(partitionName(each)));
+  for (const partitions of partsOf(others))
+    await removeOffsets(cluster, { groupId, partitions, restoreEpoch }).catch((error) => {
+      throw hasCode(error, 'GROUP_SUBSCRIBED_TO_TOPIC', 'NON_EMPTY_GROUP') ? inUse(groupId) : error;
+    });
+}
+
+async function commit(
+  { cluster, copier }: Deps,
+  { groupId, offsets: all }: KafkaGroup,
+  restoreEpoch: number,
+): Promise<void> {
+  const topics = new Map(copier.topics.map((topic) => [topic.name, topic]));
+  const orSkip = `or add --skip-group ${groupId}`;
+  const withIds = all.map((each) => {
+    const { topicId, copies } = topics.get(each.topic)!;
+    const end = copies[each.partition]?.span.end ?? 0;
+    if (each.offset <= end) return { ...each, topicId };
+    throw new BackupError(
+      `group ${groupId} has offset ${each.offset} in ${partitionName(each)}, which ends at ${end}, so it would skip records; reset it in Kafka, ${orSkip}`,
+    );
+  });
+  for (const offsets of partsOf(withIds))
+    await callCoordinator(
+      cluster,
+      groupMethods.resetOffsets,
+      { groupId, offsets, restoreEpoch },
+      (response) => response.offsets,
+    ).catch((error) => {
+      if (!VarveError.is(error) || error.retriable) throw error;
+      if (error.code === 'NON_EMPTY_GROUP') throw inUse(groupId);
+      const remedy =
+        error.code === 'OFFSET_METADATA_TOO_LARGE'
+          ? 'raise offset.metadata.max.bytes'
+          : 'change that';
+      throw new BackupError(
+        `Varve refuses the offsets of group ${groupId}: ${error.message}; ${remedy}, ${orSkip}`,
+      );
+    });
+}
+
+const hasCode = (error: unknown, ...codes: string[]): boolean =>
+  VarveError.is(error) && codes.includes(error.code);
+
+const inUse = (groupId: string): Obstacle =>
+  new Obstacle(
+    `members of group ${groupId} already subscribe to these topics in Varve, and would miss their offsets; stop them`,
+  );

@@ -16,7 +16,7 @@ import type { Verdict } from './verdicts.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 /** What a suite needs of the repository. */
-const PARTS = ['src', 'test', 'proto', '.ci', 'bench', 'package.json', 'tsconfig.json'];
+const PARTS = ['src', 'test', 'proto', '.ci', 'bench', 'deploy', 'package.json', 'tsconfig.json'];
 /** Much more than one run of a suite takes. */
 const LIMIT_MS = 600_000;
 

@@ -17,8 +17,8 @@ export const COMPACTED = {
   'segment.ms': 1,
 };
 
-/** Which read of the groups' offsets a finish writes to Varve. The plan and a first look come before. */
-export const COMMITTED_READ = 3;
+/** Which read of the groups' offsets a finish writes to Varve. The plan, a trial and a look come before. */
+export const COMMITTED_READ = 4;
 
 export const eventually = (read) => expect.poll(read, PATIENTLY);
 

@@ -9,7 +9,7 @@ export interface PartitionMarks {
   readonly isAutomatic: boolean;
   /**
    * Replicas that may have acknowledged records which the leader lacks. No move deletes
-   * them. Each leaves the list when it is in sync, or an operator moves it away.
+   * them. Each leaves the list when it is in sync, or its broker is drained.
    */
   readonly heldFor: readonly NodeId[];
 }

@@ -11,6 +11,7 @@ import { delay, withTimeout } from '../env/abortable.ts';
 import { PauseWatch } from '../env/pause-watch.ts';
 import type { Env } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
+import { logSettings } from '../log/log-config.ts';
 import type { LogDirectoryOwner } from '../log/log-directory.ts';
 import type { RecoveryState } from '../log/recovery/recovery-progress.ts';
 import { topicLogDefaultSettings } from '../log/topic-config.ts';
@@ -454,6 +455,7 @@ export class Server {
             ...loginConfig,
           },
           incarnationId: this.#incarnationId,
+          diskFreeMinBytes: parseSettings(logSettings, settings).diskFreeMinBytes,
           settings: sharedSettings(settings),
         },
         {

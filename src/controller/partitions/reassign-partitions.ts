@@ -161,11 +161,15 @@ function drainBroker(
   for (const topic of image.topics.values()) {
     for (const [index, partition] of topic.partitions.entries()) {
       const target = targetOf(partition);
+      const { isAutomatic, heldFor: held } = marksOf(topic, index);
+      // No other command gives up a held replica, as none names its broker.
+      const heldFor = held.filter((node) => node !== nodeId);
       if (!target.includes(nodeId)) {
-        // The move becomes the operator's, and no longer waits for a held replica of this broker.
-        const { isAutomatic, heldFor } = marksOf(topic, index);
-        if ((isAutomatic || heldFor.includes(nodeId)) && partition.removing.includes(nodeId))
-          moved.push(result(plan.image, topic.name, index, move(plan, topic, index, target)));
+        // The move becomes the operator's.
+        if ((isAutomatic || held.includes(nodeId)) && partition.removing.includes(nodeId)) {
+          const refusal = move(plan, topic, index, target, { heldFor });
+          moved.push(result(plan.image, topic.name, index, refusal));
+        }
         continue;
       }
       const rest = target.filter((node) => node !== nodeId);
@@ -174,7 +178,7 @@ function drainBroker(
       // copies.
       const refusal =
         wanted.length > rest.length || (topic.deletion !== undefined && rest.length > 0)
-          ? move(plan, topic, index, wanted, { isPinned: false })
+          ? move(plan, topic, index, wanted, { isPinned: false, heldFor })
           : noPlace(image, { topic: topic.name, partition: index }, nodeId, target);
       moved.push(result(plan.image, topic.name, index, refusal));
     }
@@ -268,13 +272,7 @@ export function move(
   const canLead = (node: NodeId): boolean => isActive(image.brokers.get(node));
   const leader = before === null || isr.includes(before) ? before : (isr.find(canLead) ?? null);
   const wanted = { isr, leader, assignment };
-  // Only a command that comes after a hold gives up those records.
-  const heldFor = marksOf(topic, index).heldFor.filter(
-    (node) => marks.isAutomatic || target.includes(node),
-  );
-  return plan.add(
-    markAndChange(image, topic, index, { isAutomatic: false, heldFor, ...marks }, wanted),
-  );
+  return plan.add(markAndChange(image, topic, index, { isAutomatic: false, ...marks }, wanted));
 }
 
 /**

@@ -12,6 +12,12 @@ import { type Entry, mayMove, moveOf, nameOf, type Workspace, workspaceOf } from
 const CROWDED_SHARE = 0.9;
 const REBALANCE = 'run "varve cluster rebalance"';
 
+const WAITS_FOR_MOVE = {
+  cause: 'balancing and the relief of full disks wait for a move that a command has begun',
+  nextStep: 'if it does not end, raise reassignment.throttled.rate, or take the move back',
+  isUnderWay: true,
+};
+
 /** The first kind of move that gains anything. It waits until the cluster is at rest. */
 export function* balancingNeeds(situation: Situation): Planning<Need[]> {
   if ([...situation.standings.values()].includes('unsettled')) return [];
@@ -20,7 +26,8 @@ export function* balancingNeeds(situation: Situation): Planning<Need[]> {
   const isStalled = ({ topic, state, marks }: Entry): boolean =>
     marks.heldFor.length > 0 || holdUpsOf(situation, topic, state).length > 0;
   for (const entry of entries) {
-    if (isMoving(entry.state) && !isStalled(entry)) return [];
+    if (isMoving(entry.state) && !isStalled(entry))
+      return entry.marks.isAutomatic ? [] : [{ ...WAITS_FOR_MOVE, partitions: [nameOf(entry)] }];
     entry.placed.isFixed = !isBalanced(entry) || !isInSync(entry);
     yield;
   }

@@ -44,7 +44,7 @@ function needOf(situation: Situation, id: NodeId, [applicant, twin]: readonly Ap
   const { freeBytes, directoryId } = applicant!;
   if (freeBytes > 0 && bytes > freeBytes)
     return {
-      cause: `${waits} that has ${sizeText(freeBytes)} free, and its replicas take ${sizeText(bytes)}`,
+      cause: `${waits} that has ${sizeText(freeBytes)} free beyond its reserve, and its replicas take ${sizeText(bytes)}`,
       nextStep: `mount its volume, or give it a larger disk; or move its replicas away with "varve broker drain ${id}"`,
     };
   const isInPlace = (situation.evidence?.directories.get(id) ?? directoryId) === directoryId;

@@ -53,7 +53,7 @@ function movesUnderWay(situation: Situation): Need[] {
     },
     {
       cause: `a move cannot end, as ${nodesText(nodeIds)} may have records that the leader lacks`,
-      nextStep: `start ${nodesText(nodeIds)}, or give those records up with "varve broker drain ${nodeIds.join(' ')}"`,
+      nextStep: `start ${nodesText(nodeIds)} and resolve any conflict that health names, or give those records up with "varve broker drain ${nodeIds.join(' ')}"`,
       partitions: held,
       nodeIds,
     },

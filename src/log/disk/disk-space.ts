@@ -181,7 +181,7 @@ export class DiskSpace {
 
   #found(freeBytes: number, totalBytes: number, unwrittenBytes: number): void {
     const { reserveBytes, directory: path } = this.#settings;
-    const reserve = reserveBytes < 0 ? Math.min(GIB, totalBytes * RESERVED_SHARE) : reserveBytes;
+    const reserve = reserveOf(reserveBytes, totalBytes);
     const usableBytes = freeBytes - unwrittenBytes - reserve;
     const isShort =
       usableBytes <= (this.#isShort ? reserve * RESUME_SHARE : 0) ||
@@ -201,3 +201,7 @@ export class DiskSpace {
     else reporter.info(fields, 'the disk has space again: records are taken');
   }
 }
+
+/** @param setting `log.disk.free.min.bytes` */
+export const reserveOf = (setting: number, totalBytes: number): number =>
+  setting < 0 ? Math.min(GIB, totalBytes * RESERVED_SHARE) : setting;

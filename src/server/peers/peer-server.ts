@@ -19,6 +19,7 @@ import { hasOtherDirectory } from '../../controller/brokers/register-broker.ts';
 import type { Controller } from '../../controller/controller.ts';
 import type { Observer } from '../../controller/repair/observer.ts';
 import type { Env } from '../../env/ports.ts';
+import { reserveOf } from '../../log/disk/disk-space.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { RegisterBrokerRecord } from '../../metadata/metadata-records.ts';
 import { canRepair } from '../../metadata/repair.ts';
@@ -83,6 +84,7 @@ export interface PeerServerOptions {
   readonly gate: Omit<PeerGateOptions, 'tls' | 'addresses'>;
   /** The id under which the broker of this process registers. */
   readonly incarnationId: string;
+  readonly diskFreeMinBytes: number;
   /** See `sharedSettings`. */
   readonly settings: ReadonlyMap<string, string>;
 }
@@ -181,8 +183,13 @@ export class PeerServer {
           await data.nameCluster(beginning.clusterId);
         },
         heardOf: (member, address) => this.#peers.learnAddress(member, address),
-        freeBytes: async () =>
-          diskSizeOf(await deps.env.files.space(data.path).catch(() => ({}))).freeBytes ?? 0,
+        freeBytes: async () => {
+          const space = await deps.env.files.space(data.path).catch(() => ({}));
+          const { freeBytes = 0, totalBytes = 0 } = diskSizeOf(space);
+          const usable = Math.floor(freeBytes - reserveOf(options.diskFreeMinBytes, totalBytes));
+          // 0 stands for a size that is not known.
+          return freeBytes > 0 ? Math.max(1, usable) : 0;
+        },
       },
     );
   }

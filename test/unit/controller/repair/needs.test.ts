@@ -362,6 +362,20 @@ describe('a witness that was given up', () => {
     },
   );
 
+  test.each([
+    { drained: [4] },
+    { topics: [{ topic: 't', replicationFactor: 3 }] },
+    { partitions: [{ topic: 't', partition: 0, replicas: [2, 1, 4] }] },
+  ])('outlasts a command that does not name its broker: %j', (request) => {
+    const model = heldInMove();
+    model.join('d');
+    model.plan((plan) =>
+      reassignPartitions(plan, { partitions: [], topics: [], drained: [], ...request }),
+    );
+    model.sync();
+    expect(model.partitions[0].removing).toContain(3);
+  });
+
   test.each([true, false])('is deleted by the drain that health advises (%s)', (isAutomatic) => {
     const model = heldInMove(isAutomatic);
     model.plan((plan) => reassignPartitions(plan, { partitions: [], topics: [], drained: [3] }));
@@ -392,13 +406,26 @@ test('a drain whose target is full is not taken back while its broker restarts',
   expect(model.targets('t')).toBe('124');
 });
 
-test('no rebalance is advised for a broker that has no room for any replica', () => {
-  const model = RepairModel.of('   ');
-  model.create('t', 2, 3, 50);
-  model.join('', { totalBytes: 60 });
-  expect(model.weaknesses()).toEqual([]);
-  model.nodes.get(4).totalBytes = 100;
-  expect(model.weaknesses()).toMatchObject([{ kind: 'broker-empty' }]);
+test.each([
+  ['   ', '', 'broker-empty'],
+  ['baa', 'c', 'replicas-together'],
+])(
+  'a disk that is too small for its share is named in place of a rebalance',
+  (racks, rack, kind) => {
+    const model = RepairModel.of(racks);
+    model.create('t', 4, 3, 50);
+    model.join(rack, { totalBytes: 100 });
+    const advice = () => model.weaknesses().find((each) => each.kind === kind).nextStep;
+    expect(advice()).toContain('would not fit on node 4');
+    model.nodes.get(4).totalBytes = 1_000;
+    expect(advice()).toMatch(/^run "varve cluster rebalance"/);
+  },
+);
+
+test("balancing says that it waits for an operator's move", () => {
+  const model = withTopic('    ', [1, 2, 3]);
+  assign(model, 't', [1, 2, 4]);
+  expect(causes(model)).toEqual([expect.stringContaining('wait for a move')]);
 });
 
 describe('balancing', () => {

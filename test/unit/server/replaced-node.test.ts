@@ -1,8 +1,11 @@
 import { expect, test, vi } from 'vitest';
 import { QuorumAdmin } from '../../../src/controller/quorum-admin.ts';
 import { adminMethods } from '../../../src/rpc/api/services.ts';
+import { clientWorld } from '../../support/client-world.ts';
 import { effort } from '../../support/effort.ts';
 import { ServerCluster } from '../../support/server-cluster.ts';
+
+const MIB = 2 ** 20;
 
 const replace = (cluster, nodeId) => cluster.call(1, adminMethods.replaceBroker, { nodeId });
 
@@ -106,4 +109,26 @@ test('a controller that has paused does not take a dead replacement for a runnin
   cluster.wipe(3);
   await replace(cluster, 3);
   await startEmpty(cluster, 3);
+});
+
+test.each([
+  [2.5, false],
+  [30, true],
+])('an empty disk of %d MiB with a reserve of 2 is let in for 1 MiB: %s', async (mib, isLetIn) => {
+  const settings = {
+    'log.disk.free.min.bytes': `${2 * MIB}`,
+    'log.journal.commit.max.bytes': '0',
+    'cluster.repair': 'restore',
+  };
+  const { client, cluster, run, pass } = await clientWorld({ nodes: 3, settings });
+  await run(client.admin().createTopic({ name: 't', replicationFactor: 3 }));
+  const producer = client.producer({ compression: 'none' });
+  for (let i = 0; i < 2; i++) await run(producer.send({ topic: 't', value: 'x'.repeat(MIB / 2) }));
+  const { servers } = cluster;
+  servers.wipe(3);
+  const sizes = { spaceLeft: mib * MIB, diskBytes: mib * MIB };
+  Object.assign(servers.add(3).machine.disk.faults, sizes);
+  servers.start(3, settings).catch(() => {});
+  await pass(30_000);
+  expect(servers.node(3).server !== undefined).toBe(isLetIn);
 });

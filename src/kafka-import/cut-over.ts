@@ -33,6 +33,7 @@ export async function tryOffsets(deps: CutOverDeps): Promise<void> {
     .endure(() => writeOffsets(deps, () => groupsOf(deps, false)))
     .catch((error: unknown) => {
       if (!(error instanceof Obstacle)) throw error;
+      deps.warn(error.message);
     });
 }
 

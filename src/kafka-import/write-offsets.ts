@@ -30,15 +30,24 @@ export async function writeOffsets(
   // Only ends that are read after the offsets tell whether one is beyond its partition.
   await deps.copier.catchUp();
   const wanted = new Map(groups.map((group) => [group.groupId, group]));
+  // One group in use must not hide another that Varve refuses.
+  const obstacles: Obstacle[] = [];
+  const note = (error: unknown): void => {
+    if (!(error instanceof Obstacle)) throw error;
+    obstacles.push(error);
+  };
   try {
     const { groups: known, errors } = await deps.cluster.client
       .admin()
       .listGroups(deps.cluster.limits);
     if (errors[0]) throw new StaleError(errors[0].message);
     await forAll(known, GROUPS_AT_A_TIME, ({ groupId }) =>
-      removeOthers(deps, groupId, wanted.get(groupId), restoreEpoch),
+      removeOthers(deps, groupId, wanted.get(groupId), restoreEpoch).catch(note),
     );
-    await forAll(groups, GROUPS_AT_A_TIME, (group) => commit(deps, group, restoreEpoch));
+    await forAll(groups, GROUPS_AT_A_TIME, (group) =>
+      commit(deps, group, restoreEpoch).catch(note),
+    );
+    if (obstacles[0]) throw obstacles[0];
   } catch (error) {
     if ((await epochOf(deps)) === restoreEpoch) throw error;
     throw new StaleError(OVERTAKEN);
@@ -114,11 +123,9 @@ async function commit(
       if (!VarveError.is(error) || error.retriable) throw error;
       if (error.code === 'NON_EMPTY_GROUP') throw inUse(groupId);
       const remedy =
-        error.code === 'OFFSET_METADATA_TOO_LARGE'
-          ? 'raise offset.metadata.max.bytes'
-          : 'change that';
+        error.code === 'OFFSET_METADATA_TOO_LARGE' ? '; raise offset.metadata.max.bytes' : '';
       throw new BackupError(
-        `Varve refuses the offsets of group ${groupId}: ${error.message}; ${remedy}, ${orSkip}`,
+        `Varve refuses the offsets of group ${groupId}: ${error.message}${remedy}, ${orSkip}`,
       );
     });
 }

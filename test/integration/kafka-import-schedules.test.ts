@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Kafka, logLevel } from 'kafkajs';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Cluster, StaleError } from '../../src/backup/cluster.ts';
 import { crc32c } from '../../src/codec/crc32c.ts';
 import { Errors } from '../../src/model/errors.ts';
@@ -14,6 +14,7 @@ import {
   importWorld,
   recordsOf,
 } from '../support/import-world.ts';
+import { KafkaCaller } from '../support/kafka-caller.ts';
 
 // Orders of events that could give a wrong copy.
 
@@ -357,6 +358,46 @@ test('offsets of a run that was given up do not outlast the cut-over', async () 
   await admin.deleteGroupOffsets('halved', [place]);
   await world.finish('t --skip-group skipped');
   expect(await offsets()).toEqual(['halved 1']);
+});
+
+test('a closed topic gives and takes no offsets, as the import may still change them', async () => {
+  const world = await importWorld(undefined, {}, { kafka: '127.0.0.1:0' });
+  await world.send('a=1', 'b=2');
+  await world.kafka.admin().resetGroupOffsets('g', [{ ...place, to: { offset: 1 } }]);
+  const run = world.start('t --finish');
+  await run.says('enter "yes"');
+  const caller = new KafkaCaller(world.target.kafkaAddress);
+  onTestFinished(() => caller.close());
+  const ask = async (api, topic) => {
+    const { topics } = await caller.ask(api, 5, {
+      groupId: 'g',
+      generationIdOrMemberEpoch: -1,
+      memberId: '',
+      topics: [{ name: 't', ...topic }],
+    });
+    return topics[0].partitions[0];
+  };
+  const fetch = () => ask('OffsetFetch', { partitionIndexes: [0] });
+  const commit = () =>
+    ask('OffsetCommit', {
+      partitions: [{ partitionIndex: 0, committedOffset: 2, committedMetadata: '' }],
+    });
+  expect(await fetch()).toMatchObject({ errorCode: Errors.UNSTABLE_OFFSET_COMMIT.code });
+  expect(await commit()).toMatchObject({ errorCode: Errors.COORDINATOR_LOAD_IN_PROGRESS.code });
+  run.input.write('yes\n');
+  await run.ended;
+  expect(await fetch()).toMatchObject({ errorCode: 0, committedOffset: 1 });
+  expect(await commit()).toMatchObject({ errorCode: 0 });
+});
+
+test('a run that opens a topic fails if one that was open has lost records', async () => {
+  const world = await importWorld({ t: {}, u: {} });
+  await world.finish('t');
+  await world.send('a=1');
+  expect(await world.run('t u --finish --yes')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('Varve lacks these records'),
+  });
 });
 
 test('a group that Varve refuses is named before the clients stop', async () => {

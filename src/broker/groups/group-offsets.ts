@@ -78,6 +78,12 @@ const NO_MEMORY: ProtocolError = {
     'the node has no memory for more offsets (state.heap.bytes); delete unused groups, or give it more memory',
 };
 
+/** The import would replace the offset. */
+const CLOSED: ProtocolError = {
+  ...Errors.COORDINATOR_LOAD_IN_PROGRESS,
+  message: 'a topic takes no offsets until "varve kafka import --finish" has opened it',
+};
+
 /** The committed offsets of the groups of one shard. They are all in the log. */
 export class GroupOffsets {
   readonly copies: CopyOffsets;
@@ -126,6 +132,9 @@ export class GroupOffsets {
         ? this.#checkOutsideTransaction(groupId, request)
         : this.#checkInTransaction(groupId, request);
     if (error !== Errors.NONE) return offsets.map(() => error);
+    const isClosed = ({ partition }: OffsetToCommit): boolean =>
+      isBeingImported(topicByName(this.#deps.image(), partition.topic));
+    if (!request.isRestore && offsets.some(isClosed)) return offsets.map(() => CLOSED);
     const beganMs = this.#nowMs;
     try {
       this.#claimKeys(

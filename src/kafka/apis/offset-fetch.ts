@@ -1,5 +1,6 @@
 import type { OffsetsAsker, StableOffset } from '../../broker/groups/group-offsets.ts';
 import type { PartitionOffset } from '../../group/group-state.ts';
+import { isBeingImported } from '../../metadata/backups.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';
 import { type Api, api } from '../api.ts';
@@ -7,7 +8,7 @@ import { array, arrayOf, bool, int16, int32, int64, string } from '../fields.ts'
 import { groupByTopic } from '../group-by-topic.ts';
 import { codeOf, outcomeOf } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
-import { refusalIn, topicNamed } from '../topics.ts';
+import { isTopic, refusalIn, topicNamed } from '../topics.ts';
 import { INT32 } from '../wire-types.ts';
 
 const request = {
@@ -80,6 +81,14 @@ async function offsetsOf(
   { broker, version }: RequestContext,
   asker?: OffsetsAsker,
 ) {
+  // An import may still change these offsets, and a consumer asks only once. This comes before the
+  // read, as the topic may open during it.
+  const closed = new Set(
+    topics?.filter(({ name }) => {
+      const found = topicNamed(broker, name);
+      return isTopic(found) && isBeingImported(found);
+    }),
+  );
   let error = Errors.NONE;
   const read = requireStable ? broker.fetchStableOffsets : broker.fetchOffsets;
   const committed: readonly StableOffset[] = await read(groupId, asker).catch((thrown: unknown) => {
@@ -94,7 +103,8 @@ async function offsetsOf(
   // Version 1 has no error for the whole group.
   const isDenied = error === Errors.GROUP_AUTHORIZATION_FAILED && version > 1;
   const responses = [];
-  for (const { name, partitionIndexes } of isDenied ? [] : (topics ?? all)) {
+  for (const topic of isDenied ? [] : (topics ?? all)) {
+    const { name, partitionIndexes } = topic;
     const denial = error === Errors.NONE ? refusalIn(topicNamed(broker, name)) : undefined;
     const failure = denial?.error ?? error;
     const offsets = partitionIndexes.map((partition) =>
@@ -106,7 +116,10 @@ async function offsetsOf(
         : undefined;
     const partitions = partitionIndexes.map((partition, at) => {
       const offset = offsets[at];
-      if (offset !== undefined && 'isPending' in offset)
+      if (
+        (offset !== undefined && 'isPending' in offset) ||
+        (closed.has(topic) && failure === Errors.NONE)
+      )
         return responseOf(partition, undefined, Errors.UNSTABLE_OFFSET_COMMIT);
       if (offset !== undefined || starts === undefined)
         return responseOf(partition, offset, failure);

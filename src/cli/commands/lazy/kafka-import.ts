@@ -125,7 +125,7 @@ async function move(
       deps,
       plan.topics.map(({ name }) => name),
     ).catch(() => 0);
-    if (late > 0) throw lacksStrays();
+    if (strays + late > 0) throw lacksStrays();
     if (topics === undefined) await checkNoNewTopics(deps, plan);
     return { json: { plan, ...imported }, text: importedText(imported) };
   } finally {

@@ -259,6 +259,12 @@ export function move(
     removing: original.filter((node) => !target.includes(node)),
   };
   const stays = (node: NodeId): boolean => assignment.replicas.includes(node);
+  // An old replica stays until the move ends, but a new one of an earlier move would go at once.
+  const lost = (marks.heldFor ?? marksOf(topic, index).heldFor).find((node) => !stays(node));
+  if (lost !== undefined) {
+    const detail = `${partitionName({ topic: name, partition: index })} must keep its replica on broker ${lost}, which may have records that the leader lacks; start that broker, or give those records up with "varve broker drain ${lost}"`;
+    return refuse('INVALID_REPLICA_ASSIGNMENT', detail);
+  }
   const isr = partition.isr.filter(stays);
   // This move ends an earlier one and deletes the records on its new replicas. Enough complete
   // copies must remain.

@@ -34,7 +34,7 @@ export function* weaknessesOf(
     );
     if (tooSmall.length === 0) return rebalance;
     const nodes = nodesText(tooSmall.map(([{ nodeId }]) => nodeId));
-    return `a rebalance would not fit on ${nodes}: free space there, or use a larger disk, before you rebalance`;
+    return `a rebalance may not fit on ${nodes}: free space there, or use a larger disk, before you rebalance`;
   };
   const findings = voterWeaknesses(situation, layout, listedIds);
   const empty = yield* fillable(layout, entries);
@@ -72,6 +72,10 @@ export function* weaknessesOf(
 
 function* fillable({ brokers }: Layout, entries: readonly Entry[]): Planning<Broker[]> {
   const empty = new Set(brokers.filter(({ takes, replicas }) => takes && replicas === 0));
+  // The layout shows the targets of moves, so a broker that is being relieved looks empty.
+  for (const { state } of entries)
+    for (const broker of state.removing.length > 0 ? empty : [])
+      if (state.removing.includes(broker.nodeId as NodeId)) empty.delete(broker);
   const found: Broker[] = [];
   for (const { placed } of entries) {
     if (empty.size === 0) break;

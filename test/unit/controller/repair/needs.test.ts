@@ -376,6 +376,17 @@ describe('a witness that was given up', () => {
     expect(model.partitions[0].removing).toContain(3);
   });
 
+  test('is kept if it is new in a move, until its broker is drained', () => {
+    const model = withTopic('     ', [1, 2, 3]);
+    assign(model, 't', [1, 2, 4]);
+    model.write(holdRecords(model.image, topicByName(model.image, 't').topicId, 0, [4]));
+    for (const replicas of [[], [1, 2, 5]])
+      expect(assign(model, 't', replicas)[0].error.detail).toContain('varve broker drain 4');
+    expect(model.partitions[0].replicas).toContain(4);
+    model.plan((plan) => reassignPartitions(plan, { partitions: [], topics: [], drained: [4] }));
+    expect(model.partitions[0].replicas).not.toContain(4);
+  });
+
   test.each([true, false])('is deleted by the drain that health advises (%s)', (isAutomatic) => {
     const model = heldInMove(isAutomatic);
     model.plan((plan) => reassignPartitions(plan, { partitions: [], topics: [], drained: [3] }));
@@ -416,7 +427,7 @@ test.each([
     model.create('t', 4, 3, 50);
     model.join(rack, { totalBytes: 100 });
     const advice = () => model.weaknesses().find((each) => each.kind === kind).nextStep;
-    expect(advice()).toContain('would not fit on node 4');
+    expect(advice()).toContain('may not fit on node 4');
     model.nodes.get(4).totalBytes = 1_000;
     expect(advice()).toMatch(/^run "varve cluster rebalance"/);
   },
@@ -426,6 +437,12 @@ test("balancing says that it waits for an operator's move", () => {
   const model = withTopic('    ', [1, 2, 3]);
   assign(model, 't', [1, 2, 4]);
   expect(causes(model)).toEqual([expect.stringContaining('wait for a move')]);
+});
+
+test('a broker that still has a leaving replica is not called empty', () => {
+  const model = withTopic('   ', [1, 2], [1, 3]);
+  assign(model, 't', [1, 3], true);
+  expect(model.weaknesses()).toEqual([]);
 });
 
 describe('balancing', () => {

@@ -304,15 +304,16 @@ test('a replica keeps what two older disks have lost, also after each refill', a
   expect(text.match(/second|third/g).sort()).toEqual(['second', 'third']);
 });
 
-test('a move sets the files of a stopped replica aside', async () => {
-  const { crash, start, send, snapshot, move, folder } = await written();
+test('a drain sets the files of a stopped replica aside', async () => {
+  const { cluster, admin, crash, start, send, snapshot, settle, folder } = await written();
   const rollBacks = [1, 2].map(snapshot);
   await send('second');
   await crash(3, 2, 1);
   for (const rollBack of rollBacks) rollBack();
   await start(1, 2);
   await start(3);
-  await move(1, 2, 4);
+  await cluster.run(admin.reassignPartitions({ drainedIds: [3] }));
+  await settle();
   expect([...folder(3).entries.keys()]).toContainEqual(expect.stringMatching(/^t-0.*-stray$/));
 });
 

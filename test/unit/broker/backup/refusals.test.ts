@@ -64,7 +64,8 @@ test('wrong requests are refused by name', async () => {
     ['restoreMetadata', { records: [removal] }, 'remove-topic cannot be restored'],
     ['restoreMetadata', { records: [Uint8Array.of(0, 99, 0, 1)] }, 'a newer version'],
     ['restoreBatches', { place: { ...place, partition: 7 } }, 'has no partition 7'],
-    ['readBatches', { place, endOffset: 1 }, 'is being restored'],
+    // An import and a standby read their closed topics.
+    ['readBatches', { place, endOffset: 1 }, 'are not within r-0'],
     ['readBatches', { place: live, endOffset: 1 }, 'are not within t-0'],
     ['findEnds', { partitions: [{ copiedTo: 0 }] }, 'names no partition'],
     ['findEnds', { cutId: 'unknown' }, 'has restarted since the cut'],

@@ -62,7 +62,7 @@ export class FileLog {
     return new Uint8Array(Buffer.concat(parts));
   }
 
-  /** The file is there after the next `sync`. */
+  /** The file is there after the next `catchUp`. */
   put(name: string, bytes: Uint8Array): Promise<void> {
     const partBytes = Math.min(PART_BYTES, this.#pieceBytes / 2);
     const count = Math.max(1, Math.ceil(bytes.length / partBytes));
@@ -83,7 +83,7 @@ export class FileLog {
   }
 
   /** Makes what was put durable, and learns of all that the log has gained or lost. */
-  sync(): Promise<void> {
+  catchUp(): Promise<void> {
     return this.#queue.run(async () => {
       await this.#flush();
       this.#end = await this.#append(new Uint8Array(0));
@@ -124,10 +124,10 @@ export class FileLog {
     if (cut === 0) return;
     const moved = [...this.#places].filter(([name, { from }]) => from < cut && isNeeded(name));
     for (const [name] of moved) await this.put(name, (await this.get(name))!);
-    await this.sync();
+    await this.catchUp();
     if (moved.some(([name]) => (this.#places.get(name)?.from ?? 0) < cut)) throw this.#overtaken();
     await this.#append(new Uint8Array(0), cut);
-    await this.sync();
+    await this.catchUp();
   }
 
   async #flush(): Promise<void> {

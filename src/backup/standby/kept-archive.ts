@@ -209,7 +209,7 @@ export class KeptArchive extends Archive {
   }
 
   async #sync(): Promise<void> {
-    await Promise.all(this.#logs.map((log) => log.sync()));
+    await Promise.all(this.#logs.map((log) => log.catchUp()));
   }
 }
 

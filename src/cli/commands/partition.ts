@@ -41,8 +41,9 @@ export function addPartition(program: Command, context: CommandContext): void {
       const copyingOf = (each: TopicPartition) => copying.get(partitionName(each)) ?? [];
       const held = await heldStableOffsets(admin, signal);
       const stableOf = (each: TopicPartition) => held.get(partitionName(each));
-      const isHeld = shown.some((each) => stableOf(each) !== undefined);
+      const hasStable = shown.some((each) => stableOf(each) !== undefined);
       const hasPins = shown.some(({ isPinned }) => isPinned);
+      const hasHolds = shown.some(({ isHeld }) => isHeld);
       const rows = shown.map((each) => [
         each.topic,
         each.partition,
@@ -51,12 +52,14 @@ export function addPartition(program: Command, context: CommandContext): void {
         each.isrIds.join(','),
         moveOf(each),
         copyingOf(each).map(formatCopying).join('; '),
-        ...(isHeld ? [stableOf(each) ?? '-'] : []),
+        ...(hasStable ? [stableOf(each) ?? '-'] : []),
         ...(hasPins ? [each.isPinned ? 'yes' : 'no'] : []),
+        ...(hasHolds ? [each.isHeld ? 'yes' : 'no'] : []),
       ]);
       const head = ['TOPIC', 'PARTITION', 'LEADER', 'REPLICAS', 'IN-SYNC', 'MOVE', 'COPIED'];
-      if (isHeld) head.push('STABLE');
+      if (hasStable) head.push('STABLE');
       if (hasPins) head.push('PINNED');
+      if (hasHolds) head.push('HELD');
       return {
         json: shown.map((each) => ({ ...each, copying: copyingOf(each), stable: stableOf(each) })),
         text: formatColumns(head, rows),

@@ -1,4 +1,3 @@
-import { keptFromMove } from '../../metadata/repair-state.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import { nodesText } from '../../model/problems.ts';
 import type { Planning } from '../../placement/balance.ts';
@@ -21,28 +20,27 @@ export function* needsOf(situation: Situation): Planning<Need[]> {
     ...voteNeeds(situation),
     ...bucketNeeds(situation),
     ...(yield* rebuildNeeds(situation)),
-    ...movesUnderWay(situation),
+    ...markedNeeds(situation),
   ];
   const isBalancing = situation.repairMode === 'balance' && !needs.some(({ step }) => step);
   return isBalancing ? [...needs, ...(yield* balancingNeeds(situation))] : needs;
 }
 
-function movesUnderWay(situation: Situation): Need[] {
+/** The partitions that move automatically, and those that are held. */
+function markedNeeds(situation: Situation): Need[] {
   const partitions: TopicPartition[] = [];
   const held: TopicPartition[] = [];
-  const keptIds = new Set<NodeId>();
+  const heldIds = new Set<NodeId>();
   for (const topic of situation.image.topics.values()) {
-    for (const [index, marks] of topic.marks ?? []) {
-      const state = topic.partitions[index]!;
-      const kept = keptFromMove(marks, state.removing, state.isr);
-      for (const node of kept) keptIds.add(node);
-      if (kept.length > 0) held.push(nameOf({ topic, index }));
+    for (const [index, { heldFor, isAutomatic }] of topic.marks ?? []) {
+      for (const node of heldFor) heldIds.add(node);
+      if (heldFor.length > 0) held.push(nameOf({ topic, index }));
       // The rebuilds name a move that is held up.
-      else if (marks.isAutomatic && holdUpsOf(situation, topic, state).length === 0)
+      else if (isAutomatic && holdUpsOf(situation, topic, topic.partitions[index]!).length === 0)
         partitions.push(nameOf({ topic, index }));
     }
   }
-  const nodeIds = [...keptIds];
+  const nodeIds = [...heldIds].sort((a, b) => a - b);
   return [
     {
       cause: 'the controller is copying replicas to other brokers',
@@ -52,7 +50,7 @@ function movesUnderWay(situation: Situation): Need[] {
       isUnderWay: true,
     },
     {
-      cause: `a move cannot end, as ${nodesText(nodeIds)} may have records that the leader lacks`,
+      cause: `${nodesText(nodeIds)} may have records that the leader lacks, so partitions are held: they are not rebuilt or balanced, and no move deletes those replicas`,
       nextStep: `start ${nodesText(nodeIds)} and resolve any conflict that health names, or give those records up with "varve broker drain ${nodeIds.join(' ')}"`,
       partitions: held,
       nodeIds,

@@ -13,7 +13,7 @@ import { type Entry, mayMove, moveOf, nameOf, workspaceOf } from './workspace.ts
 /** The most replicas that are rebuilt at a time, and the most changes of a balancing step. */
 export const BATCH = 200;
 
-type Obstacle = 'held' | 'pinned' | 'needed' | 'no report' | 'no broker' | 'no room';
+type Obstacle = 'pinned' | 'needed' | 'no report' | 'no broker' | 'no room';
 
 /** Gives other brokers the replicas of those that are gone, and the replicas that hold up a move. */
 export function* rebuildNeeds(situation: Situation): Planning<Need[]> {
@@ -30,15 +30,17 @@ export function* rebuildNeeds(situation: Situation): Planning<Need[]> {
   const stuck: { readonly entry: Entry; readonly obstacle: Obstacle }[] = [];
   let runningCount = 0;
   for (const entry of entries) {
+    yield;
     const { leader, removing } = entry.state;
     const { isAutomatic, heldFor } = entry.marks;
+    // A rebuild could delete the only copy of some records. `needsOf` names the hold.
+    if (heldFor.length > 0) continue;
     if (lostOf(entry).length === 0) {
-      if (isAutomatic && heldFor.length === 0 && removing.some(isGone)) runningCount++;
+      if (isAutomatic && removing.some(isGone)) runningCount++;
     } else if (entry.isServed) harmed.push(entry);
     // Health names a partition whose leader is missing or waits anyway.
     else if (leader !== null && situation.evidence?.reports.has(leader) === false)
       stuck.push({ entry, obstacle: 'no report' });
-    yield;
   }
   const balancer = new Balancer(layout, BATCH - runningCount);
   const changed: Entry[] = [];
@@ -80,7 +82,6 @@ function rebuild(
   const free = allLost.filter(({ nodeId }) => !isKept(nodeId as NodeId));
   const lost = free.length > 0 ? free : allLost;
   const target = lost.find(({ nodeId }) => state.adding.includes(nodeId as NodeId));
-  if (marks.heldFor.length > 0) return 'held';
   const isChosen = marks.isPinned && !marks.isAutomatic;
   if (isChosen && (target || lost.every(({ isRunning }) => isRunning))) return 'pinned';
   const otherCopies = state.isr.length + state.eligible.length - lost.length;
@@ -126,11 +127,6 @@ function adviceOf(
   const [lost, cure] = [states.join(', '), cures.join(' and ')];
   const drain = `"varve broker drain ${nodeIds.join(' ')}"`;
   switch (obstacle) {
-    case 'held':
-      return {
-        cause: `${lost}, and nothing is rebuilt, as a replica that is out of sync may have records that the leader lacks`,
-        nextStep: `${cure}, or give those records up with ${drain}`,
-      };
     case 'pinned':
       return {
         cause: `${lost}, so the move that was asked for cannot end`,

@@ -2,7 +2,6 @@ import type { NodeId } from '../../model/ids.ts';
 import { nodesText } from '../../model/problems.ts';
 import { Balancer, type Planning } from '../../placement/balance.ts';
 import type { Broker, Layout } from '../../placement/layout.ts';
-import { spreadGain } from '../../placement/rule.ts';
 import type { Finding, Situation } from './situation.ts';
 import { voterWeaknesses } from './voter-weaknesses.ts';
 import { type Entry, nameOf, workspaceOf } from './workspace.ts';
@@ -25,67 +24,60 @@ export function* weaknessesOf(
   }
   for (const { placed, marks, topic } of entries)
     yield void Object.assign(placed, { isFixed: marks.isPinned || topic.deletion !== undefined });
-  const byItself = situation.repairMode === 'balance' ? ', if the controller does not do it' : '';
-  const rebalance = `run "varve cluster rebalance"${byItself}`;
-  /** @param gains the bytes that a rebalance would bring to each broker */
-  const advice = (gains: ReadonlyMap<Broker, number>): string => {
-    const tooSmall = [...gains].filter(
-      ([broker, bytes]) => bytes > 0 && bytes > rooms.get(broker)!,
-    );
-    if (tooSmall.length === 0) return rebalance;
-    const nodes = nodesText(tooSmall.map(([{ nodeId }]) => nodeId));
-    return `a rebalance may not fit on ${nodes}: free space there, or use a larger disk, before you rebalance`;
-  };
   const findings = voterWeaknesses(situation, layout, listedIds);
-  const empty = yield* fillable(layout, entries);
-  if (empty.length > 0) {
-    const emptyIds = empty.map(({ nodeId }) => nodeId);
-    const bytes = entries.reduce(
-      (sum, { placed }) => sum + placed.bytes * placed.replicas.length,
-      0,
-    );
-    const share = bytes / layout.brokers.filter(({ gives }) => gives).length;
+  const empty = yield* emptyBrokers(layout, entries);
+  const balancer = new Balancer(layout);
+  yield* balancer.spread();
+  const together = entries.filter(({ placed }) => balancer.changed.has(placed));
+  if (empty.length > 0) yield* balancer.evenOut();
+  const emptyIds = empty.flatMap(({ replicas, nodeId }) => (replicas > 0 ? nodeId : []));
+  const nextStep = adviceOf(situation, yield* overfilled(entries, rooms));
+  if (emptyIds.length > 0)
     findings.push({
       kind: 'broker-empty',
       cause: `${nodesText(emptyIds)} could take replicas from the others, and ${emptyIds.length === 1 ? 'has' : 'have'} none`,
-      nextStep: advice(new Map(empty.map((broker) => [broker, share]))),
+      nextStep,
       nodeIds: emptyIds,
     });
-  }
-  const balancer = new Balancer(layout);
-  yield* balancer.spread();
-  const changed = entries.filter(({ placed }) => balancer.changed.has(placed));
-  const gains = new Map<Broker, number>();
-  for (const { placed, state } of changed)
-    for (const broker of placed.replicas)
-      if (!state.replicas.includes(broker.nodeId as NodeId))
-        gains.set(broker, (gains.get(broker) ?? 0) + placed.bytes);
-  if (changed.length > 0)
+  if (together.length > 0)
     findings.push({
       kind: 'replicas-together',
       cause: 'replicas share a rack or a machine, although another could take one',
-      nextStep: advice(gains),
-      partitions: changed.map(nameOf),
+      nextStep,
+      partitions: together.map(nameOf),
     });
   return findings;
 }
 
-function* fillable({ brokers }: Layout, entries: readonly Entry[]): Planning<Broker[]> {
-  const empty = new Set(brokers.filter(({ takes, replicas }) => takes && replicas === 0));
+function* emptyBrokers(layout: Layout, entries: readonly Entry[]): Planning<Broker[]> {
+  const empty = new Set(layout.brokers.filter(({ takes, replicas }) => takes && replicas === 0));
   // The layout shows the targets of moves, so a broker that is being relieved looks empty.
-  for (const { state } of entries)
-    for (const broker of state.removing.length > 0 ? empty : [])
-      if (state.removing.includes(broker.nodeId as NodeId)) empty.delete(broker);
-  const found: Broker[] = [];
-  for (const { placed } of entries) {
-    if (empty.size === 0) break;
-    const canGet = (to: Broker): boolean =>
-      placed.replicas.some(
-        (from) => from.gives && from.replicas > 1 && spreadGain(placed, from, to) >= 0,
-      );
-    for (const to of placed.isFixed ? [] : empty)
-      if (canGet(to) && empty.delete(to)) found.push(to);
+  for (const { state } of entries) {
+    for (const nodeId of state.removing) empty.delete(layout.broker(nodeId));
     yield;
   }
-  return found.sort((a, b) => a.nodeId - b.nodeId);
+  return [...empty].sort((a, b) => a.nodeId - b.nodeId);
+}
+
+/** The brokers to which the changed layout brings more bytes than they have room for. */
+function* overfilled(
+  entries: readonly Entry[],
+  rooms: ReadonlyMap<Broker, number>,
+): Planning<number[]> {
+  const gains = new Map<Broker, number>();
+  for (const { placed, state } of entries) {
+    for (const broker of placed.replicas)
+      if (!state.replicas.includes(broker.nodeId as NodeId))
+        gains.set(broker, (gains.get(broker) ?? 0) + placed.bytes);
+    yield;
+  }
+  return [...gains].flatMap(([broker, bytes]) =>
+    bytes > 0 && bytes > rooms.get(broker)! ? broker.nodeId : [],
+  );
+}
+
+function adviceOf({ repairMode }: Situation, tooSmall: readonly number[]): string {
+  const byItself = repairMode === 'balance' ? ', if the controller does not do it' : '';
+  if (tooSmall.length === 0) return `run "varve cluster rebalance"${byItself}`;
+  return `a rebalance may not fit on ${nodesText(tooSmall)}: free space there, or use a larger disk, before you rebalance`;
 }

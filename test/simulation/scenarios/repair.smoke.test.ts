@@ -288,9 +288,9 @@ test('if the disk of that leader was older, the witness keeps the record, and on
   const { env } = world.cluster.clients;
   const connect = () =>
     openClient({ brokers: [`${hostOf(4)}:9095`] }, { env, transport: world.cluster.transport });
-  const { stdout } = await world.cluster.run(
-    varve('partition refill --node 2'.split(' '), { env, connect }),
-  );
+  const cli = (line: string) => world.cluster.run(varve(line.split(' '), { env, connect }));
+  expect((await cli('partition describe t')).stdout).toMatch(/HELD\nt .* yes\n/);
+  const { stdout } = await cli('partition refill --node 2');
   expect(stdout).toContain('node 2 copies t-0 again');
   await world.settle();
   expect(world.heldFor()).toEqual([]);

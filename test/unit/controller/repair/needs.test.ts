@@ -393,6 +393,15 @@ describe('a witness that was given up', () => {
     expect(model.partitions[0].replicas).toEqual([1, 2, 4]);
   });
 
+  test('is named by health before its node counts as gone', () => {
+    const model = afterPowerCut(withTopic('abc', [1, 2, 3]));
+    giveUp(model);
+    expect(model.situation().standings.get(3)).not.toBe('gone');
+    expect(model.needs()).toMatchObject([
+      { cause: expect.stringContaining('partitions are held'), nodeIds: [3] },
+    ]);
+  });
+
   test('is not replaced by an empty disk without a command', async () => {
     const model = afterPowerCut(withTopic('abc', [1, 2, 3]));
     giveUp(model);

@@ -84,11 +84,7 @@ export class DiskSpace {
 
   /** The same without the reserve: what replicas can use. */
   get usable(): Space {
-    const reserve = this.#reserveBytes;
-    return {
-      freeBytes: Math.max(0, this.#freeBytes - reserve),
-      totalBytes: Math.max(0, this.#totalBytes - reserve),
-    };
+    return withoutReserve(this.lastSeen, this.#settings.reserveBytes);
   }
 
   /** Whether the last check found no space for records. */
@@ -203,5 +199,14 @@ export class DiskSpace {
 }
 
 /** @param setting `log.disk.free.min.bytes` */
-export const reserveOf = (setting: number, totalBytes: number): number =>
+const reserveOf = (setting: number, totalBytes: number): number =>
   setting < 0 ? Math.min(GIB, totalBytes * RESERVED_SHARE) : setting;
+
+/** @param setting `log.disk.free.min.bytes` */
+export function withoutReserve({ freeBytes, totalBytes }: Space, setting: number): Space {
+  const reserve = Math.floor(reserveOf(setting, totalBytes));
+  return {
+    freeBytes: Math.max(0, freeBytes - reserve),
+    totalBytes: Math.max(0, totalBytes - reserve),
+  };
+}

@@ -19,7 +19,7 @@ import { hasOtherDirectory } from '../../controller/brokers/register-broker.ts';
 import type { Controller } from '../../controller/controller.ts';
 import type { Observer } from '../../controller/repair/observer.ts';
 import type { Env } from '../../env/ports.ts';
-import { reserveOf } from '../../log/disk/disk-space.ts';
+import { withoutReserve } from '../../log/disk/disk-space.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { RegisterBrokerRecord } from '../../metadata/metadata-records.ts';
 import { canRepair } from '../../metadata/repair.ts';
@@ -186,9 +186,9 @@ export class PeerServer {
         freeBytes: async () => {
           const space = await deps.env.files.space(data.path).catch(() => ({}));
           const { freeBytes = 0, totalBytes = 0 } = diskSizeOf(space);
-          const usable = Math.floor(freeBytes - reserveOf(options.diskFreeMinBytes, totalBytes));
+          const usable = withoutReserve({ freeBytes, totalBytes }, options.diskFreeMinBytes);
           // 0 stands for a size that is not known.
-          return freeBytes > 0 ? Math.max(1, usable) : 0;
+          return freeBytes > 0 ? Math.max(1, usable.freeBytes) : 0;
         },
       },
     );

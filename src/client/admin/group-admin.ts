@@ -111,21 +111,18 @@ export class GroupAdmin {
     }
     const previous = new Map(offsets.map((each) => [partitionName(each), each.offset]));
     const places = await placesOf(this.#topics, resets, options);
-    // Without the ids, a coordinator that lags could store the offsets for a deleted namesake.
-    const names = [...new Set(places.map(({ topic }) => topic))];
-    const topics = names.length === 0 ? [] : await this.#topics.describeTopics(names, options);
-    const ids = new Map(topics.map(({ name, topicId }) => [name, topicId || undefined]));
     const found = await offsetsOf(this.#topics, places, options);
     const outcomes = found.map(({ leaderEpoch: _, ...each }): Outcome<ResetOffset> => {
       return { ...each, previousOffset: previous.get(partitionName(each)) ?? -1 };
     });
     if (validateOnly) return outcomes;
     const due = found.flatMap(({ topic, partition, offset, leaderEpoch, error }, at) => {
-      const metadata = places[at]!.metadata ?? '';
+      // Without the id, a coordinator that lags could store the offset for a deleted namesake.
+      const { metadata, topicId } = places[at]!;
       return error === undefined
         ? {
             at,
-            commit: { topic, partition, offset, leaderEpoch, metadata, topicId: ids.get(topic) },
+            commit: { topic, partition, offset, leaderEpoch, metadata: metadata ?? '', topicId },
           }
         : [];
     });

@@ -12,20 +12,17 @@ export async function placesOf<T extends Position>(
   queries: TopicQueries,
   resets: readonly T[],
   options: CallOptions,
-): Promise<(T & TopicPartition)[]> {
-  const whole = resets.filter(({ partition }) => partition === undefined);
-  const names = [...new Set(whole.map(({ topic }) => topicName(topic)))];
+): Promise<(T & TopicPartition & { readonly topicId: string | undefined })[]> {
+  const names = [...new Set(resets.map(({ topic }) => topicName(topic)))];
   const described = names.length === 0 ? [] : await queries.describeTopics(names, options);
   const topics = new Map(described.map((each) => [each.name, each]));
   const places = resets.flatMap((reset) => {
     const { topic, partition } = reset;
-    if (partition !== undefined) {
-      return { ...reset, partition: partitionIndex(partition, topicName(topic)) };
-    }
-    const { partitions, error } = topics.get(topic)!;
+    const { partitions, topicId, error } = topics.get(topic)!;
     // For an unknown topic, the request for its first partition returns the error.
-    const indexes = error === undefined ? partitions.map((each) => each.partition) : [0];
-    return indexes.map((index) => ({ ...reset, partition: index }));
+    const all = error === undefined ? partitions.map((each) => each.partition) : [0];
+    const indexes = partition === undefined ? all : [partitionIndex(partition, topic)];
+    return indexes.map((index) => ({ ...reset, partition: index, topicId: topicId || undefined }));
   });
   return [...new Map(places.map((each) => [partitionName(each), each])).values()];
 }

@@ -218,7 +218,7 @@ test('a reset names the id of its topic, so that a coordinator that lags cannot 
     },
   };
   const groups = new GroupAdmin(30_000, new CoordinatorCalls(30_000, env, channels), {
-    describeTopics: async () => [{ name: 't', topicId: 'new' }],
+    describeTopics: async () => [{ name: 't', topicId: 'new', partitions: [] }],
     listOffsets: async () => [{ ...place, offset: 3 }],
   });
   await scheduler.complete(groups.resetOffsets('g', [{ ...place, to: 'latest' }], {}));

@@ -14,6 +14,12 @@ const OVERTAKEN = 'another restore or import is ending at the same time';
 
 type Deps = ImportDeps & { readonly copier: Copier };
 
+/** One attempt to write all offsets. */
+interface Attempt extends Pick<Deps, 'cluster'> {
+  readonly topics: ReadonlyMap<string, Copier['topics'][number]>;
+  readonly restoreEpoch: number;
+}
+
 /** Something that the operator or time must change. */
 export class Obstacle extends Error {}
 
@@ -30,6 +36,8 @@ export async function writeOffsets(
   // Only ends that are read after the offsets tell whether one is beyond its partition.
   await deps.copier.catchUp();
   const wanted = new Map(groups.map((group) => [group.groupId, group]));
+  const topics = new Map(deps.copier.topics.map((topic) => [topic.name, topic]));
+  const attempt = { cluster: deps.cluster, topics, restoreEpoch };
   // One group in use must not hide another that Varve refuses.
   const obstacles: Obstacle[] = [];
   const note = (error: unknown): void => {
@@ -42,11 +50,9 @@ export async function writeOffsets(
       .listGroups(deps.cluster.limits);
     if (errors[0]) throw new StaleError(errors[0].message);
     await forAll(known, GROUPS_AT_A_TIME, ({ groupId }) =>
-      removeOthers(deps, groupId, wanted.get(groupId), restoreEpoch).catch(note),
+      removeOthers(attempt, groupId, wanted.get(groupId)).catch(note),
     );
-    await forAll(groups, GROUPS_AT_A_TIME, (group) =>
-      commit(deps, group, restoreEpoch).catch(note),
-    );
+    await forAll(groups, GROUPS_AT_A_TIME, (group) => commit(attempt, group).catch(note));
     if (obstacles[0]) throw obstacles[0];
   } catch (error) {
     if ((await epochOf(deps)) === restoreEpoch) throw error;
@@ -71,10 +77,9 @@ async function epochOf({ cluster, copier }: Deps): Promise<number> {
 }
 
 async function removeOthers(
-  { cluster, copier }: Deps,
+  { cluster, topics, restoreEpoch }: Attempt,
   groupId: string,
   wanted: KafkaGroup | undefined,
-  restoreEpoch: number,
 ): Promise<void> {
   const had = await callCoordinator(
     cluster,
@@ -89,7 +94,6 @@ async function removeOthers(
       throw error;
     },
   );
-  const topics = new Set(copier.topics.map(({ name }) => name));
   const kept = new Set(wanted?.offsets.map(partitionName));
   const others = had.filter((each) => topics.has(each.topic) && !kept.has(partitionName(each)));
   for (const partitions of partsOf(others))
@@ -99,11 +103,9 @@ async function removeOthers(
 }
 
 async function commit(
-  { cluster, copier }: Deps,
+  { cluster, topics, restoreEpoch }: Attempt,
   { groupId, offsets: all }: KafkaGroup,
-  restoreEpoch: number,
 ): Promise<void> {
-  const topics = new Map(copier.topics.map((topic) => [topic.name, topic]));
   const orSkip = `or add --skip-group ${groupId}`;
   const withIds = all.map((each) => {
     const { topicId, copies } = topics.get(each.topic)!;

@@ -42,11 +42,12 @@ import type { Partition } from '../../replication/partition.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
+import { pendingInClosed } from './closed-topics.ts';
 import type { GroupConfig } from './group-config.ts';
 import { type GroupLagDeps, largestLags } from './group-lag.ts';
 import { GroupMember, type MemberSink, type Membership } from './group-member.ts';
 import type { GroupMeters } from './group-meters.ts';
-import type { CommitRequest, OffsetsAsker, StableOffset } from './group-offsets.ts';
+import type { CommitRequest, OffsetsAsker, StableOffset, StableQuery } from './group-offsets.ts';
 import { type GroupShardDeps, groupShard } from './group-runtime.ts';
 import { GroupShard, type ListedGroup } from './group-shard.ts';
 
@@ -229,10 +230,26 @@ export class GroupCoordinator implements TopicListener {
   }
 
   /**
+   * The offsets at which a consumer may begin. It asks only once, so it gets none that a restore or
+   * an import may still change. Of two items for a partition, the later one counts.
+   */
+  async stableOffsets(
+    groupId: string,
+    { asker, topics = [], ignoresTransactions }: StableQuery = {},
+  ): Promise<readonly StableOffset[]> {
+    // Before the read, as a topic may open during it.
+    const closed = pendingInClosed(this.#deps.image(), topics);
+    const found = ignoresTransactions
+      ? await this.offsets(groupId, asker)
+      : await this.#afterTransactions(groupId, asker);
+    return [...found, ...closed];
+  }
+
+  /**
    * See `GroupOffsets.listStable`. A deposed coordinator would miss what transactions have
    * committed at the new one.
    */
-  async stableOffsets(groupId: string, asker?: OffsetsAsker): Promise<readonly StableOffset[]> {
+  async #afterTransactions(groupId: string, asker?: OffsetsAsker): Promise<StableOffset[]> {
     this.#checkNoStandby();
     const shard = await this.shardOf(groupId);
     if (topicByName(this.#deps.image(), TRANSACTIONS_TOPIC) !== undefined) {

@@ -26,7 +26,6 @@ import {
   withoutGroup,
   withoutOffset,
 } from '../../group/offset-rules.ts';
-import { isBeingImported } from '../../metadata/backups.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
@@ -35,6 +34,7 @@ import { STATE_STEPS } from '../../model/state-steps.ts';
 import type { TransactionMarker } from '../../records/control-batch.ts';
 import type { ProducerEpoch } from '../../transaction/transaction-state.ts';
 import type { ClassicMembers } from './classic-members.ts';
+import { isReserved, TAKES_NO_OFFSETS } from './closed-topics.ts';
 import { CopyOffsets } from './copy-offsets.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
@@ -59,7 +59,15 @@ export interface OffsetsAsker {
   readonly memberEpoch: number;
 }
 
-/** The offset of a group for a partition, or the word that a transaction is about to change it. */
+export interface StableQuery {
+  readonly asker?: OffsetsAsker | undefined;
+  /** Those that the consumer is about to read. */
+  readonly topics?: readonly string[] | undefined;
+  /** Gives the committed offset although a transaction is about to change it. */
+  readonly ignoresTransactions?: boolean;
+}
+
+/** The offset of a group for a partition, or the word that it is about to change. */
 export type StableOffset =
   | PartitionOffset
   | { readonly partition: TopicPartition; readonly isPending: true };
@@ -76,12 +84,6 @@ const NO_MEMORY: ProtocolError = {
   ...Errors.COORDINATOR_LOAD_IN_PROGRESS,
   message:
     'the node has no memory for more offsets (state.heap.bytes); delete unused groups, or give it more memory',
-};
-
-/** The import would replace the offset. */
-const CLOSED: ProtocolError = {
-  ...Errors.COORDINATOR_LOAD_IN_PROGRESS,
-  message: 'a topic takes no offsets until "varve kafka import --finish" has opened it',
 };
 
 /** The committed offsets of the groups of one shard. They are all in the log. */
@@ -127,14 +129,8 @@ export class GroupOffsets {
     producer?: ProducerEpoch,
   ): Promise<readonly ProtocolError[]> {
     const { offsets } = request;
-    const error =
-      producer === undefined
-        ? this.#checkOutsideTransaction(groupId, request)
-        : this.#checkInTransaction(groupId, request);
+    const error = this.#check(groupId, request, producer !== undefined);
     if (error !== Errors.NONE) return offsets.map(() => error);
-    const isClosed = ({ partition }: OffsetToCommit): boolean =>
-      isBeingImported(topicByName(this.#deps.image(), partition.topic));
-    if (!request.isRestore && offsets.some(isClosed)) return offsets.map(() => CLOSED);
     const beganMs = this.#nowMs;
     try {
       this.#claimKeys(
@@ -220,16 +216,28 @@ export class GroupOffsets {
     return isLonger ? Errors.OFFSET_METADATA_TOO_LARGE : undefined;
   }
 
+  #check(groupId: string, request: CommitRequest, isInTransaction: boolean): ProtocolError {
+    if (request.isRestore) return this.#checkRestore(groupId, request);
+    const error = isInTransaction
+      ? this.#checkInTransaction(groupId, request)
+      : this.#checkCommit(groupId, request);
+    if (error !== Errors.NONE) return error;
+    const image = this.#deps.image();
+    return request.offsets.some(({ partition }) => isReserved(image, partition.topic))
+      ? TAKES_NO_OFFSETS
+      : error;
+  }
+
   /**
    * Topics move from Kafka in sets, so a group may have members for an earlier set. One that
    * subscribes to a closed topic has already looked for its offsets, and would miss these.
    */
-  #checkOutsideTransaction(groupId: string, request: CommitRequest): ProtocolError {
+  #checkRestore(groupId: string, request: CommitRequest): ProtocolError {
     const error = this.#checkCommit(groupId, request);
-    if (error === Errors.NONE || !request.isRestore) return error;
+    if (error === Errors.NONE) return error;
     const [image, isRead] = [this.#deps.image(), readsTopic(this.#runtime.latest, groupId)];
     const isUnseen = ({ partition: { topic } }: OffsetToCommit): boolean =>
-      isBeingImported(topicByName(image, topic)) && !isRead(topic);
+      isReserved(image, topic) && !isRead(topic);
     return request.offsets.every(isUnseen) ? Errors.NONE : error;
   }
 

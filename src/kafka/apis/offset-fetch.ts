@@ -1,6 +1,5 @@
 import type { OffsetsAsker, StableOffset } from '../../broker/groups/group-offsets.ts';
 import type { PartitionOffset } from '../../group/group-state.ts';
-import { isBeingImported } from '../../metadata/backups.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';
 import { type Api, api } from '../api.ts';
@@ -8,7 +7,7 @@ import { array, arrayOf, bool, int16, int32, int64, string } from '../fields.ts'
 import { groupByTopic } from '../group-by-topic.ts';
 import { codeOf, outcomeOf } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
-import { isTopic, refusalIn, topicNamed } from '../topics.ts';
+import { refusalIn, topicNamed } from '../topics.ts';
 import { INT32 } from '../wire-types.ts';
 
 const request = {
@@ -81,20 +80,18 @@ async function offsetsOf(
   { broker, version }: RequestContext,
   asker?: OffsetsAsker,
 ) {
-  // An import may still change these offsets, and a consumer asks only once. This comes before the
-  // read, as the topic may open during it.
-  const closed = new Set(
-    topics?.filter(({ name }) => {
-      const found = topicNamed(broker, name);
-      return isTopic(found) && isBeingImported(found);
-    }),
-  );
   let error = Errors.NONE;
-  const read = requireStable ? broker.fetchStableOffsets : broker.fetchOffsets;
-  const committed: readonly StableOffset[] = await read(groupId, asker).catch((thrown: unknown) => {
-    ({ error } = outcomeOf(thrown));
-    return [];
-  });
+  const query = {
+    asker,
+    topics: topics?.map(({ name }) => name),
+    ignoresTransactions: !requireStable,
+  };
+  const committed: readonly StableOffset[] = await broker
+    .fetchStableOffsets(groupId, query)
+    .catch((thrown: unknown) => {
+      ({ error } = outcomeOf(thrown));
+      return [];
+    });
   const byName = new Map(committed.map((each) => [partitionName(each.partition), each]));
   const all = groupByTopic(committed.map(({ partition }) => partition)).map((topic) => ({
     name: topic.name,
@@ -103,8 +100,7 @@ async function offsetsOf(
   // Version 1 has no error for the whole group.
   const isDenied = error === Errors.GROUP_AUTHORIZATION_FAILED && version > 1;
   const responses = [];
-  for (const topic of isDenied ? [] : (topics ?? all)) {
-    const { name, partitionIndexes } = topic;
+  for (const { name, partitionIndexes } of isDenied ? [] : (topics ?? all)) {
     const denial = error === Errors.NONE ? refusalIn(topicNamed(broker, name)) : undefined;
     const failure = denial?.error ?? error;
     const offsets = partitionIndexes.map((partition) =>
@@ -116,10 +112,7 @@ async function offsetsOf(
         : undefined;
     const partitions = partitionIndexes.map((partition, at) => {
       const offset = offsets[at];
-      if (
-        (offset !== undefined && 'isPending' in offset) ||
-        (closed.has(topic) && failure === Errors.NONE)
-      )
+      if (offset !== undefined && 'isPending' in offset)
         return responseOf(partition, undefined, Errors.UNSTABLE_OFFSET_COMMIT);
       if (offset !== undefined || starts === undefined)
         return responseOf(partition, offset, failure);

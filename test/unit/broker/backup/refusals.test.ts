@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { Compression } from '../../../../src/codec/compression.ts';
 import { encodeMetadataRecord } from '../../../../src/metadata/metadata-record-codec.ts';
+import { nodeCaller } from '../../../../src/model/caller.ts';
 import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
 import { backupMethods } from '../../../../src/rpc/api/services.ts';
 import { backupWorld } from '../../backup/backup-world.ts';
@@ -77,3 +78,17 @@ test('wrong requests are refused by name', async () => {
     await expect(call(name, fields)).rejects.toThrow(text);
   expect(world.cluster.errors).toEqual([]);
 });
+
+test.for([true, false])(
+  'a consumer gets no offset of a topic until its restore ends (ignoresTransactions: %s)',
+  async (ignoresTransactions) => {
+    const { world, call, place } = await setUp();
+    const broker = world.cluster.servers.node(1).server!.broker.api.as(nodeCaller);
+    await world.run(broker.findCoordinator('g'));
+    const fetch = () =>
+      world.run(broker.fetchStableOffsets('g', { topics: ['r', 't'], ignoresTransactions }));
+    expect(await fetch()).toEqual([{ partition: { topic: 'r', partition: 0 }, isPending: true }]);
+    await call('finishRestore', { topicIds: [place.topicId] });
+    expect(await fetch()).toEqual([]);
+  },
+);

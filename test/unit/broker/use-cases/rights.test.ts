@@ -68,7 +68,7 @@ test('each Kafka API asks for the rights that Kafka asks for', async () => {
     ListOffsets: Describe topic t
     Metadata: Describe topic t
     OffsetCommit: Read group t, Read topic t
-    OffsetFetch: Describe topic t, Describe group t
+    OffsetFetch: Describe group t
     FindCoordinator: Describe group t
     JoinGroup: Read group t
     Heartbeat: Read group t

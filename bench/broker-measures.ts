@@ -53,8 +53,6 @@ import { type Certificate, delayLinks, makeCertificate } from './zones.ts';
 
 /** A way to start the server and the load of one system; the rest is the same for all. */
 export interface Driver {
-  /** Until its code is compiled; a JVM takes longer. */
-  readonly warmupSeconds: number;
   /** Its servers take seconds to stop, and are killed when their data is no longer needed. */
   readonly isSlowToStop?: boolean;
   /** Makes what an empty folder needs before the first start: nothing, for most. */
@@ -168,7 +166,7 @@ class BrokerBench {
       by: 'record',
       ratePerSecond: 1,
       ...scenario,
-      warmupSeconds: driver.warmupSeconds,
+      warmupSeconds: run.warmupSeconds,
       seconds: run.seconds,
     };
   }
@@ -483,7 +481,7 @@ class BrokerBench {
 
   /** Far more than a run needs, filling a topic included: reached only by one that hangs. */
   get #deadlineMs(): number {
-    return 3 * (this.#driver.warmupSeconds + this.#run.seconds) * 1_000 + 180_000;
+    return 3 * (this.#run.warmupSeconds + this.#run.seconds) * 1_000 + 180_000;
   }
 }
 

@@ -34,10 +34,11 @@ function medians(outcomes: readonly Outcome[]): Outcome {
     rounds: outcomes.length,
     load: [first.load[0], outcomes.at(-1)!.load[1]],
     measurement: {
-      metrics: common.map((same) => ({
-        ...same[0]!,
-        value: median(same.map(({ value }) => value)),
-      })),
+      metrics: common.map((same) => {
+        const values = same.map(({ value }) => value);
+        const range = [Math.min(...values), Math.max(...values)] as const;
+        return { ...same[0]!, value: median(values), ...(same.length > 1 && { range }) };
+      }),
       records: all.reduce((sum, { records }) => sum + records, 0),
       seconds: all.reduce((sum, { seconds }) => sum + seconds, 0),
     },

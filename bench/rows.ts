@@ -1,7 +1,7 @@
 import { appendFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Mode, SystemName } from './scenario.ts';
-import type { Measurement, Unit } from './system.ts';
+import type { Measurement, Metric, Unit } from './system.ts';
 
 /** One figure, as it is kept: a line of JSON with exactly these keys. */
 export interface Row {
@@ -23,6 +23,8 @@ export interface Row {
   readonly load?: LoadAverages;
   /** Set if the value is the median of several rounds. */
   readonly rounds?: number;
+  /** The least and the most of those rounds. */
+  readonly range?: readonly number[];
 }
 
 /** Load average of a minute, before and after. */
@@ -44,11 +46,12 @@ export interface Outcome {
 /** A row for every metric, and two that say how much stands behind them. */
 export function toRows(outcome: Outcome, run: RunIdentity): Row[] {
   const { scenario, system, mode, measurement, load, rounds = 1 } = outcome;
-  return [
+  const metrics: Metric[] = [
     ...measurement.metrics,
-    { name: 'records', value: measurement.records, unit: 'records' as const },
-    { name: 'seconds', value: measurement.seconds, unit: 's' as const },
-  ].map(({ name, value, unit }) => ({
+    { name: 'records', value: measurement.records, unit: 'records' },
+    { name: 'seconds', value: measurement.seconds, unit: 's' },
+  ];
+  return metrics.map(({ name, value, unit, range }) => ({
     scenario,
     system,
     mode,
@@ -60,6 +63,7 @@ export function toRows(outcome: Outcome, run: RunIdentity): Row[] {
     time: run.time,
     load,
     ...(rounds > 1 && { rounds }),
+    ...(range && { range: range.map(toSixDigits) }),
   }));
 }
 

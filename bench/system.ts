@@ -3,6 +3,8 @@ import type { Mode, Scenario, ScenarioOf, SystemName } from './scenario.ts';
 /** How a scenario is to be measured. */
 export interface Run {
   readonly mode: Mode;
+  /** See `warmupOf`. */
+  readonly warmupSeconds: number;
   /** Length of the timed part. */
   readonly seconds: number;
   /** The service measures its latency at no more events a second. */
@@ -23,9 +25,15 @@ export type Measures = {
 export interface System {
   readonly name: SystemName;
   readonly measures: Measures;
+  /** Its servers or its load may be JVMs, whose first seconds are up to twice as slow. */
+  readonly isSlowToWarmUp?: boolean;
   /** Gets what it needs onto the machine; throws `UnavailableError` where that cannot be. */
   prepare(): Promise<void>;
 }
+
+/** The seconds that all these systems get, so that none is compared with a warmer one. */
+export const warmupOf = (compared: readonly Pick<System, 'isSlowToWarmUp'>[]): number =>
+  compared.some(({ isSlowToWarmUp }) => isSlowToWarmUp) ? 10 : 3;
 
 /** Runs one scenario on one system. */
 export async function measure(
@@ -56,6 +64,8 @@ export interface Metric {
   readonly name: string;
   readonly value: number;
   readonly unit: Unit;
+  /** Of the rounds whose median `value` is. */
+  readonly range?: readonly [least: number, most: number];
 }
 
 /** MB is 10^6 bytes; of bandwidth it counts record values, without any framing. */

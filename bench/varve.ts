@@ -21,7 +21,6 @@ type Api = 'grpc' | 'kafka';
  */
 export class Varve implements System, Driver {
   readonly name: SystemName = 'varve';
-  readonly warmupSeconds: number = 3;
   readonly measures: Measures;
   readonly #workspace: Workspace;
   readonly #isBuilt: boolean;
@@ -58,7 +57,6 @@ export class Varve implements System, Driver {
   /** They are those of Kafka clients. */
   #connections(): Pick<Measures, 'connections'> {
     const driver: Driver = {
-      warmupSeconds: this.warmupSeconds,
       format: () => this.format(),
       startServer: (start) => this.#start(start, 'kafka'),
       isReady: (line) => this.isReady(line),

@@ -71,10 +71,9 @@ export class MachineLimit implements System {
   }
 
   async #latency(scenario: LatencyScenario, run: Run): Promise<Measurement> {
-    const { seconds } = run;
+    const { warmupSeconds, seconds } = run;
     return await this.#withSink(run, async (port) => {
       const { recordBytes, ratePerSecond } = scenario;
-      const warmupSeconds = WARMUP_SECONDS;
       const job: LatencyLimitJob = { port, recordBytes, ratePerSecond, warmupSeconds, seconds };
       const script = new URL('./latency-load.ts', import.meta.url);
       const { roundTrip } = await this.#workspace.work<LatencyLimitResult>(
@@ -92,7 +91,7 @@ export class MachineLimit implements System {
     });
   }
 
-  async #fetch(scenario: FetchScenario, { seconds }: Run): Promise<Measurement> {
+  async #fetch(scenario: FetchScenario, { warmupSeconds, seconds }: Run): Promise<Measurement> {
     const folder = this.#workspace.makeFolder('limit');
     const bytes = scenario.records * scenario.recordBytes;
     const serverJob: FileServerJob = { file: join(folder, 'data'), bytes };
@@ -101,7 +100,7 @@ export class MachineLimit implements System {
     try {
       const { port } = await server.seek(announced<Listening>('ready'));
       const { recordBytes } = scenario;
-      const job: FetchLimitJob = { port, recordBytes, warmupSeconds: WARMUP_SECONDS, seconds };
+      const job: FetchLimitJob = { port, recordBytes, warmupSeconds, seconds };
       const result = await this.#workspace.work<FetchLimitResult>(
         new URL('./fetch-load.ts', import.meta.url),
         job,
@@ -186,8 +185,6 @@ export class MachineLimit implements System {
   }
 }
 
-const WARMUP_SECONDS = 3;
-
 /** A pipe is warm at once, and what it writes before the timed part tires the disk. */
 const PIPE_WARMUP_SECONDS = 1;
 
@@ -196,5 +193,5 @@ const SETTLING_MS = 2_000;
 
 /** Far more than a run needs: reached only by one that hangs. */
 function deadlineMs(seconds: number): number {
-  return (WARMUP_SECONDS + seconds) * 1_000 + 60_000;
+  return seconds * 1_000 + 70_000;
 }

@@ -9,7 +9,6 @@ import type { ReplicaLoadJob } from './replica-load.ts';
 
 /** The limit of a replicated commit: a cluster on grpc-js, with nothing of a broker in it. */
 export class Replicas implements Driver {
-  readonly warmupSeconds: number = 3;
   readonly countsOf: typeof askCounts = askCounts;
   readonly #workspace: Workspace;
   /** Of the cluster that was started last. */

@@ -13,7 +13,6 @@ type Program = Pick<Command, 'file' | 'env'>;
 /** BullMQ on a Redis that answers a write only after an fsync. */
 export class BullMq implements System, Driver {
   readonly name = 'bullmq';
-  readonly warmupSeconds: number = 3;
   readonly measures: Measures;
   readonly #workspace: Workspace;
   #redis: Program = { file: 'redis-server' };

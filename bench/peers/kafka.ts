@@ -17,8 +17,7 @@ import { JavaLoad, type KafkaLoad } from './kafka-load.ts';
  */
 export class Kafka implements System, Driver {
   readonly name: SystemName;
-  /** The first seconds of a JVM are up to twice as slow. */
-  readonly warmupSeconds: number = 10;
+  readonly isSlowToWarmUp = true;
   readonly isSlowToStop = true;
   readonly measures: Measures;
   readonly #workspace: Workspace;

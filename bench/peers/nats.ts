@@ -18,7 +18,6 @@ import { nodeClients } from './node-clients.ts';
  */
 export class Nats implements System, Driver {
   readonly name: 'nats' | 'nats-fsync';
-  readonly warmupSeconds: number = 3;
   readonly measures: Measures;
   readonly #workspace: Workspace;
   #programs: NatsPrograms | undefined;

@@ -15,7 +15,6 @@ import { nodeClients } from './node-clients.ts';
  */
 export class Postgres implements System, Driver {
   readonly name = 'postgres';
-  readonly warmupSeconds: number = 3;
   readonly measures: Measures;
   readonly #workspace: Workspace;
   #programs = '';

@@ -15,7 +15,6 @@ const NODE = 'bench@localhost';
 /** RabbitMQ with a quorum queue, loaded through `amqplib`. */
 export class RabbitMq implements System, Driver {
   readonly name = 'rabbitmq';
-  readonly warmupSeconds: number = 3;
   readonly measures: Measures;
   readonly #workspace: Workspace;
   #prefix = '';

@@ -9,8 +9,7 @@ import type { KafkaLoad } from './kafka-load.ts';
 /** Varve as Kafka's clients find it: the loads of `kafka`, through the Kafka API. */
 export class VarveByKafka extends Varve {
   override readonly name: SystemName;
-  /** As long as Kafka's. */
-  override readonly warmupSeconds = 10;
+  readonly isSlowToWarmUp = true;
   readonly #load: KafkaLoad;
 
   constructor(workspace: Workspace, name: SystemName, load: KafkaLoad) {

@@ -44,7 +44,7 @@ export function renderReport(rows: readonly Row[]): Map<string, string> {
 const HEAD = `# What the bench measured
 
 \`npm run bench -- --report\` makes this page from the rows beside it. Each figure is the median of the runs
-at the newest commit that has measured its scenario. [The method](../README.md)
+at the newest commit that has measured its scenario, with their range in brackets. [The method](../README.md)
 says what is measured and what the figures do not say. \`fsync\`: a record is acknowledged after an fsync; \`no-fsync\`:
 from the page cache; \`default\`: as each system comes.`;
 
@@ -165,11 +165,17 @@ function line(
   const [first] = own;
   if (first === undefined) return undefined;
   const name = `${metric.replaceAll('_', ' ')}, ${first.unit}`;
-  const cells = systems.map((system) => {
-    const values = own.filter((one) => one.system === system).map(({ value }) => value);
-    return values.length === 0 ? '' : formatNumber(median(values));
-  });
+  const cells = systems.map((system) => cellOf(own.filter((one) => one.system === system)));
   return [first.scenario, mode, name, ...cells];
+}
+
+/** The median, and the range if there are several runs. */
+function cellOf(rows: readonly Row[]): string {
+  if (rows.length === 0) return '';
+  const middle = formatNumber(median(rows.map(({ value }) => value)));
+  const all = rows.flatMap(({ value, range }) => range ?? value);
+  if (all.length === 1) return middle;
+  return `${middle} (${formatNumber(Math.min(...all))}–${formatNumber(Math.max(...all))})`;
 }
 
 function noteOf(rows: readonly Row[]): string {

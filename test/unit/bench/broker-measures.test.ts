@@ -28,7 +28,6 @@ function fakeSystem() {
   const run = (name: string, source: string, deadlineMs: number) =>
     workspace.start({ name, file: process.execPath, args: ['-e', source], deadlineMs });
   const driver: Driver = {
-    warmupSeconds: 3,
     format: async ({ folder }) => writeFileSync(join(folder, 'formatted'), ''),
     startServer: ({ folder, mode, deadlineMs }) => {
       readFileSync(join(folder, 'formatted'));
@@ -48,7 +47,7 @@ function fakeSystem() {
   const system = { name: 'varve', measures, prepare: async () => {} } as const;
   const measured = (name: string, mode: Mode) => {
     const scenario: Scenario = scenarios.find((one) => one.name === name)!;
-    return measure(system, scenario, { mode, seconds: 7 });
+    return measure(system, scenario, { mode, warmupSeconds: 3, seconds: 7 });
   };
   return { jobs, starts, measured };
 }

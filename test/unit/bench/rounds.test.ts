@@ -19,7 +19,11 @@ test('rounds alternate their order, and give each system its median without its 
   );
   expect(order).toEqual(['varve', 'nats', 'nats', 'varve', 'varve', 'nats']);
   expect(outcomes).toMatchObject([
-    { system: 'varve', measurement: { metrics: [{ value: 4 }], records: 30 }, load: [1, 4] },
+    {
+      system: 'varve',
+      measurement: { metrics: [{ value: 4, range: [1, 9] }], records: 30 },
+      load: [1, 4],
+    },
     { system: 'nats', rounds: 2, measurement: { metrics: [{ value: 7 }], seconds: 4 } },
   ]);
 });

@@ -48,7 +48,7 @@ test('chart and table have the median of the runs of a commit', () => {
   const chart = renderReport(runs).get('service.svg')!;
   expect(chart).toContain('median of 3 runs');
   expect(chart.match(/>\d+</g)).toEqual(['>444<']);
-  expect(renderReport(runs).get('summary.md')).toContain('| 444 |');
+  expect(renderReport(runs).get('summary.md')).toContain('| 444 (111–555) |');
 });
 
 test('a rate that only one of three runs has reached is left out', () => {

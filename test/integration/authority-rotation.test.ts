@@ -90,6 +90,36 @@ test('after a new key in one step, health names the handshakes, and advises no s
   await expect.poll(problems, { timeout: 60_000 }).toEqual([]);
 });
 
+test('a node that removes a CA stops following the leaders that have certificates from it', async () => {
+  await using cluster = await prepare(...LONG_SESSIONS);
+  await cluster.start(...IDS);
+  await using client = await cluster.connect();
+  await client.admin().createTopic({ name: 't', partitionCount: 3 });
+  const producer = client.producer({ deliveryTimeoutMs: 3_000 });
+  const send = (value: string) =>
+    Promise.allSettled(
+      [0, 1, 2].map((partition) => producer.send({ topic: 't', partition, value })),
+    );
+  const rotate = () =>
+    cluster.shell(example('src/manual/operating/certificates.md', 'Replace a CA'));
+  rotate();
+  for (const id of IDS) await cluster.reload(id);
+  await send('sent-before');
+  rotate();
+  rotate();
+  await cluster.reload(1);
+  await send('sent-after');
+  const storedIn = (value: string) =>
+    cluster.shell(`grep -rl ${value} ${cluster.dataDir(1)} | grep -o 't-[0-9]' | sort -u`);
+  const { partitions } = await client.admin().describeTopic('t');
+  const followed = partitions.filter(({ replicaIds }) => replicaIds[0] !== 1);
+  await cluster.node(1).stop();
+  for (const { partition } of followed) {
+    expect(storedIn('sent-before')).toContain(`t-${partition}`);
+    expect(storedIn('sent-after')).not.toContain(`t-${partition}`);
+  }
+});
+
 test('SIGHUP reloads the certificates of a node that still waits for its peers', async () => {
   await using cluster = await prepare();
   cluster.issueAll('other');
@@ -108,6 +138,7 @@ test.each(['grpc', 'kafka'])(
       issue({ subject: [name], isAuthority: true }),
     );
     const middle = issue({ subject: ['CN=middle'], isAuthority: true, by: kept });
+    const listed = issue({ subject: ['CN=listed'], isAuthority: true, by: kept });
     const own = issue({ subject: ['CN=node'], by: kept, uses: ['server'], names: ['127.0.0.1'] });
     const settings = {
       'grpc.listener': '127.0.0.1:0',
@@ -117,7 +148,7 @@ test.each(['grpc', 'kafka'])(
     for (const [key, text] of Object.entries({
       cert: own.cert,
       key: own.key,
-      'client.ca': old.cert + kept.cert,
+      'client.ca': old.cert + listed.cert + kept.cert,
     })) {
       writeFileSync(`${folder.path}/${key}`, text);
       settings[`${kind}.tls.${key}.file`] = `${folder.path}/${key}`;
@@ -149,12 +180,13 @@ test.each(['grpc', 'kafka'])(
       ]);
       return { socket, closed, ticket };
     };
-    const [ofOld, ofKept] = [await open(old), await open(middle)];
-    // The server has finished both handshakes once it has answered a third.
+    const [ofOld, ofListed, ofKept] = [await open(old), await open(listed), await open(middle)];
+    // The server has finished these handshakes once it has answered another.
     (await open(kept)).socket.destroy();
     writeFileSync(`${folder.path}/client.ca`, kept.cert);
     await server.renewCertificates();
     await expect.poll(() => ofOld.socket.destroyed, { timeout: 8_000 }).toBe(true);
+    await expect.poll(() => ofListed.socket.destroyed, { timeout: 8_000 }).toBe(true);
     await (await open(old, ofOld.ticket)).closed;
     expect(ofKept.socket.destroyed).toBe(false);
     ofKept.socket.destroy();

@@ -195,11 +195,6 @@ export class PeerLinks implements PeerNetwork {
     for (const link of this.#links.values()) link.retry();
   }
 
-  /** Gives up all streams, so that each peer shows its certificate again. */
-  reconnect(): void {
-    for (const link of this.#links.values()) if (link.reachedAt) link.leave(link.reachedAt);
-  }
-
   /** Why the last attempt to reach each peer has failed; empty for one that is connected. */
   get failures(): [NodeId, string][] {
     return Array.from(this.#links.values(), ({ peer, failure }) => [peer.id, failure]);

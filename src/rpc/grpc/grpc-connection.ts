@@ -20,6 +20,7 @@ import { type Address, formatAddress, parseAddress } from '../address.ts';
 import { CALLER_ABORTED, isOutcome, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
 import { joined, toBuffer, toBytes } from '../plain-bytes.ts';
 import { StreamOwner } from '../stream-owner.ts';
+import { trustedConnectionsOf } from '../tls/renewals.ts';
 import {
   type CallHeaders,
   type CallOptions,
@@ -467,6 +468,10 @@ function clientCredentials(
     );
   const first = create(tls);
   if (tls.latest !== undefined)
-    renewAtEachHandshake(first, async () => create(await tls.latest!()));
+    renewAtEachHandshake(
+      first,
+      async () => create(await tls.latest!()),
+      (socket) => trustedConnectionsOf(tls)?.add(socket),
+    );
   return first;
 }

@@ -6,6 +6,7 @@ import type {
   ServerHttp2Stream,
   ServerOptions,
 } from 'node:http2';
+import type { TLSSocket } from 'node:tls';
 import type {
   ChannelCredentials,
   Client,
@@ -280,6 +281,7 @@ export function dropCall(call: ServerInterceptingCallInterface, timers: Timers):
 export function renewAtEachHandshake(
   credentials: ChannelCredentials,
   latest: () => Promise<ChannelCredentials>,
+  onConnected: (socket: TLSSocket) => void,
 ): void {
   const createFirst = credentials._createSecureConnector.bind(credentials);
   credentials._createSecureConnector = (...args) => {
@@ -288,7 +290,11 @@ export function renewAtEachHandshake(
       async waitForReady() {
         connector = (await latest())._createSecureConnector(...args);
       },
-      connect: (socket) => connector.connect(socket),
+      async connect(socket) {
+        const result = await connector.connect(socket);
+        onConnected(result.socket as TLSSocket);
+        return result;
+      },
       getCallCredentials: () => connector.getCallCredentials(),
       destroy: () => connector.destroy(),
     };

@@ -17,24 +17,7 @@ export const secureContextOf = ({ ca, cert, key }: TlsOptions): SecureContextOpt
   ...(key === undefined ? {} : { key: Buffer.from(key) }),
 });
 
-/** Calls `listener` with the authorities that are left, whenever a renewal has removed the key of one. */
-export function whenAuthorityRemoved(
-  tls: TlsOptions,
-  listener: (left: readonly X509Certificate[]) => void,
-): void {
-  let before = tls.ca;
-  tls.whenRenewed?.(() => {
-    const [old, left] = [certificatesIn(before), certificatesIn(tls.ca)];
-    before = tls.ca;
-    if (old.some(({ publicKey }) => !left.some((each) => each.publicKey.equals(publicKey))))
-      listener(left);
-  });
-}
-
-/**
- * Gives a server its renewed certificates. TLS checks a client only in the handshake, so this also
- * closes the connections that a removed authority had vouched for.
- */
+/** Gives a server its renewed certificates, and closes the connections of a removed authority. */
 export function followRenewals(
   server: {
     setSecureContext(options: SecureContextOptions): void;
@@ -43,42 +26,71 @@ export function followRenewals(
   tls: TlsOptions,
 ): void {
   tls.whenRenewed?.(() => server.setSecureContext(secureContextOf(tls)));
-  if (tls.ca === undefined) return;
-  const sockets = new Set<TLSSocket>();
-  /** Set once one was removed, as a handshake that began before may end later. */
-  let left: readonly X509Certificate[] | undefined;
-  const check = (socket: TLSSocket): void => {
-    if (left && !isTrusted(socket.getPeerCertificate(true), left)) socket.destroy();
-  };
-  server.prependListener('secureConnection', (socket) => {
-    if (!socket.authorized) return;
-    sockets.add(socket.once('close', () => sockets.delete(socket)));
-    // A resumed session has no chain, and its ticket is from the present context.
-    if (!socket.isSessionReused()) check(socket);
-  });
-  tls.whenRenewed?.(() => {
-    left &&= certificatesIn(tls.ca);
-  });
-  whenAuthorityRemoved(tls, (authorities) => {
-    left = authorities;
-    for (const socket of sockets) check(socket);
-  });
+  const connections = trustedConnectionsOf(tls);
+  server.prependListener('secureConnection', (socket) => connections?.add(socket));
 }
 
-/** A client that is closed by mistake, as its chain is no longer known, only connects again. */
-function isTrusted(
-  leaf: DetailedPeerCertificate | null,
+const byOptions = new WeakMap<TlsOptions, TrustedConnections>();
+
+/** One for all that these options accept or open. Undefined if their authorities cannot change. */
+export function trustedConnectionsOf(tls: TlsOptions): TrustedConnections | undefined {
+  if (tls.ca === undefined || tls.whenRenewed === undefined) return undefined;
+  if (!byOptions.has(tls)) byOptions.set(tls, new TrustedConnections(tls));
+  return byOptions.get(tls);
+}
+
+/** TLS checks a peer only in the handshake. This closes the connections whose authority is removed. */
+class TrustedConnections {
+  readonly #sockets = new Set<TLSSocket>();
+  #authorities: readonly X509Certificate[];
+  /** A handshake that began before a removal may end after it. */
+  #hasRemovedAny = false;
+
+  constructor(tls: TlsOptions) {
+    this.#authorities = certificatesIn(tls.ca);
+    tls.whenRenewed?.(() => this.#renew(certificatesIn(tls.ca)));
+  }
+
+  add(socket: TLSSocket): void {
+    if (!socket.authorized) return;
+    this.#sockets.add(socket.once('close', () => this.#sockets.delete(socket)));
+    // A resumed session has no chain, and its ticket is from the present context.
+    if (!this.#hasRemovedAny || socket.isSessionReused()) return;
+    if (!isSignedBy(this.#authorities, chainOf(socket))) socket.destroy();
+  }
+
+  /** A peer that is closed by mistake, as its chain is no longer known, only connects again. */
+  #renew(left: readonly X509Certificate[]): void {
+    const removed = this.#authorities.filter(
+      ({ publicKey }) => !left.some((each) => each.publicKey.equals(publicKey)),
+    );
+    this.#authorities = left;
+    if (removed.length === 0) return;
+    this.#hasRemovedAny = true;
+    for (const socket of this.#sockets) {
+      const chain = chainOf(socket);
+      // A removed intermediate may have completed the chain to a root that is left.
+      if (isSignedBy(removed, chain) || !isSignedBy(left, chain)) socket.destroy();
+    }
+  }
+}
+
+const isSignedBy = (
   authorities: readonly X509Certificate[],
-): boolean {
-  let child: X509Certificate | undefined;
+  chain: readonly X509Certificate[],
+): boolean => chain.some((each) => authorities.some(({ publicKey }) => each.verify(publicKey)));
+
+/** The peer's certificate, and its issuers as far as they have really signed it. */
+function chainOf(socket: TLSSocket): X509Certificate[] {
+  const chain: X509Certificate[] = [];
   const seen = new Set<DetailedPeerCertificate>();
-  for (let each = leaf; each?.raw && !seen.has(each); each = each.issuerCertificate) {
+  let each: DetailedPeerCertificate | null = socket.getPeerCertificate(true);
+  for (; each?.raw && !seen.has(each); each = each.issuerCertificate) {
     seen.add(each);
     const certificate = new X509Certificate(each.raw);
-    // The client has chosen which certificates it sends.
-    if (child?.verify(certificate.publicKey) === false) return false;
-    if (authorities.some(({ publicKey }) => certificate.verify(publicKey))) return true;
-    child = certificate;
+    // The peer has chosen which certificates it sends.
+    if (chain.at(-1)?.verify(certificate.publicKey) === false) break;
+    chain.push(certificate);
   }
-  return false;
+  return chain;
 }

@@ -43,7 +43,6 @@ import {
 import { serveReplicas } from '../../replication/replica-network.ts';
 import { HandlerTable } from '../../rpc/method.ts';
 import { NodeChannels } from '../../rpc/node-channels.ts';
-import { whenAuthorityRemoved } from '../../rpc/tls/renewals.ts';
 import { handshakeFailureIn } from '../../rpc/tls/tls-refusal.ts';
 import {
   type CallLimits,
@@ -172,7 +171,6 @@ export class PeerServer {
         processInService: (id) => this.#image()?.brokers.get(id)?.incarnationId,
       },
     );
-    if (tls !== undefined) whenAuthorityRemoved(tls, () => this.#peers.reconnect());
     this.#bootstrap = new Bootstrap(
       { ...own, clusterId, voters },
       {

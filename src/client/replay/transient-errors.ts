@@ -17,12 +17,14 @@ const SQLSTATES: ReadonlySet<unknown> = new Set([
   '72000', // snapshot too old
 ]);
 
-/** The timeouts and connection losses of `pg` have no code. */
+/** All timeouts and connection losses of `pg` and its pool. They have no code. */
 const PG_MESSAGES: ReadonlySet<unknown> = new Set([
   'Query read timeout',
   'Connection terminated unexpectedly',
   'Client has encountered a connection error and is not queryable',
   'timeout exceeded when trying to connect',
+  'Connection terminated due to connection timeout',
+  'timeout expired',
 ]);
 
 /** Sequelize and Prisma have pools and timeouts of their own, in which the driver has no part. */
@@ -30,6 +32,10 @@ const isLibraryTimeout = ({ name, code, message }: Record<string, unknown>): boo
   name === 'SequelizeConnectionAcquireTimeoutError' ||
   // Its other uses report a mistake, such as a query after the commit.
   (code === 'P2028' && /in the given time|expired transaction/.test(String(message)));
+
+/** PgBouncer has one code for all its errors. These say that it waits for the database. */
+const isPoolerWait = ({ code, originalCode, message }: Record<string, unknown>): boolean =>
+  (originalCode ?? code) === '08P01' && /_timeout\b|login has been failing/.test(String(message));
 
 /** SQLite's primary result codes. An extended code has one in its low byte, or as its prefix. */
 const SQLITE = { BUSY: 5, LOCKED: 6, NOMEM: 7, IOERR: 10, FULL: 13, PROTOCOL: 15 };
@@ -53,6 +59,7 @@ export const isTransientDatabaseError = (error: unknown): boolean =>
       SQLSTATES.has(code) ||
       SQLSTATES.has(originalCode) || // Prisma's name for it
       isLibraryTimeout({ name, code, message }) ||
+      isPoolerWait({ code, originalCode, message }) ||
       PG_MESSAGES.has(message) ||
       // A migration has changed the result of a statement that this connection had prepared.
       (code === '0A000' && routine === 'RevalidateCachedQuery') ||
@@ -82,5 +89,5 @@ export const isOutage = (error: unknown): boolean =>
       (severity === 'FATAL' && !REFUSED_LOGIN.test(String(originalCode ?? code))) ||
       PRISMA_NETWORK.has(kind) ||
       // TypeORM releases a connection that fails, and keeps no cause.
-      name === 'QueryRunnerAlreadyReleasedError',
+      /^QueryRunner\w*AlreadyReleasedError$/.test(String(name)),
   );

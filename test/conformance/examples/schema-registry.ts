@@ -62,6 +62,7 @@ const PROGRAMS = {
 /** Schema 1 is that of Avro, and 2 that of Protobuf. */
 const BAD_RECORDS = {
   foreign: Buffer.from('not Avro'),
+  likeAGuid: new Uint8Array(20).fill(1),
   cutInItsId: Uint8Array.of(0, 0),
   cutInItsValue: Uint8Array.of(0, 0, 0, 0, 1, 0x80),
   tooLong: Uint8Array.of(0, 0, 0, 0, 1, 2, 2),

@@ -1,4 +1,6 @@
 import { deepStrictEqual, ok } from 'node:assert/strict';
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { isOutage, isTransientDatabaseError } from '../../../src/client/replay/transient-errors.ts';
@@ -33,6 +35,11 @@ type World = Awaited<ReturnType<typeof prepare>>;
 
 const isTransient = (error: unknown): boolean => isTransientDatabaseError(error) || isOutage(error);
 
+const STATEMENTS = {
+  model: (tx: Transaction) => tx.insert(1),
+  query: (tx: Transaction) => tx.query('DELETE FROM items'),
+};
+
 /** Without a projection, whose halving and second attempt would hide a single wrong verdict. */
 async function judgeErrors({ load, postgres, pool }: World, library: string): Promise<void> {
   await using db = await LIBRARIES[library]!(load, postgres.url);
@@ -44,10 +51,7 @@ async function judgeErrors({ load, postgres, pool }: World, library: string): Pr
   };
   const other = await pool.connect();
   await other.query('BEGIN; LOCK items');
-  for (const [what, statement] of Object.entries({
-    model: (tx: Transaction) => tx.insert(1),
-    query: (tx: Transaction) => tx.query('DELETE FROM items'),
-  }))
+  for (const [what, statement] of Object.entries(STATEMENTS))
     await judge(`a lock timeout of a ${what}`, true, async (tx) => {
       await tx.query('SET LOCAL lock_timeout = 10');
       await statement(tx);
@@ -66,14 +70,28 @@ async function judgeErrors({ load, postgres, pool }: World, library: string): Pr
   await judge('a session that ends in a statement', true, (tx) =>
     tx.query('SELECT pg_terminate_backend(pg_backend_pid())'),
   );
-  await judge('a session that ends between statements', true, async (tx) => {
-    await tx.query('SET LOCAL idle_in_transaction_session_timeout = 10');
-    await sleep(300);
-    await tx.insert(1);
-  });
+  for (const [what, statement] of Object.entries(STATEMENTS))
+    await judge(`a session that ends before a ${what}`, true, async (tx) => {
+      await tx.query('SET LOCAL idle_in_transaction_session_timeout = 10');
+      await sleep(300);
+      await statement(tx);
+    });
   if (library === 'Prisma')
     await judge('its own timeout', true, (tx) => sleep(5_500).then(() => tx.insert(1)));
   deepStrictEqual(wrong, []);
+}
+
+/** As a proxy does during a failover, the server accepts the connection and never answers. */
+async function judgeSilence({ load }: World, library: string): Promise<void> {
+  await using server = createServer((socket) => socket.on('error', () => {}).resume());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = `postgres://test@127.0.0.1:${(server.address() as AddressInfo).port}/postgres`;
+  const begin = async (): Promise<void> => {
+    await using db = await LIBRARIES[library]!(load, url);
+    await db.transaction(async () => {});
+  };
+  const error = await begin().catch(Object);
+  ok(isTransientDatabaseError(error), inspect(error, { depth: 4 }));
 }
 
 /** One projection for each library. Each must see several errors, and go on. */
@@ -130,6 +148,10 @@ export const databaseErrorSuite: Suite<World> = {
     ...Object.keys(LIBRARIES).map((library) => [
       `${library}: timeouts, conflicts and lost sessions are transient, and mistakes are not`,
       (world: World) => judgeErrors(world, library),
+    ]),
+    ...Object.keys(LIBRARIES).map((library) => [
+      `${library}: a server that does not answer a new connection is transient`,
+      (world: World) => judgeSilence(world, library),
     ]),
     ...(['TCP', 'a Unix socket', 'PgBouncer'] as const).map((route) => [
       `projections outlast a restart behind ${route}`,

@@ -65,7 +65,11 @@ type Open = (load: NodeJS.Require, url: string) => Promise<Database>;
 export const LIBRARIES: Readonly<Record<string, Open>> = {
   async Sequelize(load, url) {
     const { Sequelize, DataTypes } = load('sequelize');
-    const db = new Sequelize(url, { logging: false, pool: { max: 1, acquire: POOL_WAIT_MS } });
+    const db = new Sequelize(url, {
+      logging: false,
+      pool: { max: 1, acquire: POOL_WAIT_MS },
+      dialectOptions: { connectionTimeoutMillis: POOL_WAIT_MS / 2 },
+    });
     const n = { type: DataTypes.INTEGER, primaryKey: true };
     const items = db.define('items', { n }, { timestamps: false });
     return {

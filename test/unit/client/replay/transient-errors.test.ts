@@ -32,13 +32,17 @@ const WRAPPERS = {
   'Promise.any': (cause) => new AggregateError([cause]),
   'a failed disposal': (cause) => new SuppressedError(error('cannot release'), cause),
   'another realm': (cause) =>
-    error('failed', { inner: Object.assign(runInNewContext('new Error()'), cause) }),
+    error('failed', {
+      inner: Object.assign(runInNewContext('new Error()'), cause, { message: cause.message }),
+    }),
 };
 
 test.for(Object.entries(WRAPPERS))("the driver's error decides, through %s", ([, wrap]) => {
   for (const [failure, verdict] of [
     [ofServer('55P03'), 'transient'],
     [ofServer('57P01', 'FATAL'), 'transient'],
+    [error('timeout expired'), 'transient'],
+    [error('query_wait_timeout', { code: '08P01' }), 'transient'],
     [ofServer('08P01', 'FATAL'), 'outage'],
     [ofSystem('ENOENT', 'connect'), 'outage'],
     [ofSystem('ENOTFOUND', 'getaddrinfo'), 'outage'],
@@ -60,6 +64,10 @@ test.for([
   ['permanent', ofTransaction('A query cannot be executed on a committed transaction.')],
   ['outage', ofAdapter('P1001', { kind: 'DatabaseNotReachable' })],
   ['outage', error('Query runner already released.', { name: 'QueryRunnerAlreadyReleasedError' })],
+  [
+    'outage',
+    error('Database connection provided', { name: 'QueryRunnerProviderAlreadyReleasedError' }),
+  ],
 ] as const)("a library's own error is %s: %s", ([verdict, failure]) => {
   expect(verdictOn(failure)).toBe(verdict);
 });

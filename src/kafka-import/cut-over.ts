@@ -30,7 +30,7 @@ export interface Moment {
 /** Writes the offsets once while the clients still run, so that what Varve refuses shows early. */
 export async function tryOffsets(deps: CutOverDeps): Promise<void> {
   await deps.copier
-    .endure(() => writeOffsets(deps, () => groupsOf(deps, false)))
+    .endure(() => writeOffsets(deps, () => groupsOf(deps, false), true))
     .catch((error: unknown) => {
       if (!(error instanceof Obstacle)) throw error;
       deps.warn(error.message);

@@ -4,9 +4,10 @@ import { callCoordinator, removeOffsets } from '../backup/restore/write-progress
 import { partsOf } from '../client/cluster/leader-calls.ts';
 import { VarveError } from '../client/errors.ts';
 import { partitionName } from '../model/ids.ts';
+import { nameList } from '../model/name-list.ts';
 import { backupMethods, groupMethods } from '../rpc/api/services.ts';
 import { type Copier, closedTopic, type ImportDeps } from './copier.ts';
-import type { KafkaGroup } from './source/groups.ts';
+import type { GroupOffset, KafkaGroup } from './source/groups.ts';
 import { forAll } from './source/read-logs.ts';
 
 const GROUPS_AT_A_TIME = 16;
@@ -18,18 +19,25 @@ type Deps = ImportDeps & { readonly copier: Copier };
 interface Attempt extends Pick<Deps, 'cluster'> {
   readonly topics: ReadonlyMap<string, Copier['topics'][number]>;
   readonly restoreEpoch: number;
+  readonly isTrial: boolean;
 }
 
 /** Something that the operator or time must change. */
 export class Obstacle extends Error {}
 
+/** Members of the group have already looked for their offsets. */
+class InUse extends Error {}
+
 /**
  * Makes the offsets of Varve's groups in the closed topics equal to those that `read` gives.
  * Whatever else an earlier attempt has written there is removed.
+ *
+ * @param isTrial also writes offsets that are equal already, which keeps them from expiring
  */
 export async function writeOffsets(
   deps: Deps,
   read: () => Promise<readonly KafkaGroup[]>,
+  isTrial = false,
 ): Promise<readonly KafkaGroup[]> {
   const restoreEpoch = await fenceOtherRuns(deps);
   const groups = await read();
@@ -37,23 +45,27 @@ export async function writeOffsets(
   await deps.copier.catchUp();
   const wanted = new Map(groups.map((group) => [group.groupId, group]));
   const topics = new Map(deps.copier.topics.map((topic) => [topic.name, topic]));
-  const attempt = { cluster: deps.cluster, topics, restoreEpoch };
-  // One group in use must not hide another that Varve refuses.
-  const obstacles: Obstacle[] = [];
-  const note = (error: unknown): void => {
-    if (!(error instanceof Obstacle)) throw error;
-    obstacles.push(error);
-  };
+  const attempt = { cluster: deps.cluster, topics, restoreEpoch, isTrial };
+  const usedIds: string[] = [];
   try {
     const { groups: known, errors } = await deps.cluster.client
       .admin()
       .listGroups(deps.cluster.limits);
     if (errors[0]) throw new StaleError(errors[0].message);
-    await forAll(known, GROUPS_AT_A_TIME, ({ groupId }) =>
-      removeOthers(attempt, groupId, wanted.get(groupId)).catch(note),
-    );
-    await forAll(groups, GROUPS_AT_A_TIME, (group) => commit(attempt, group).catch(note));
-    if (obstacles[0]) throw obstacles[0];
+    const knownIds = new Set(known.map(({ groupId }) => groupId));
+    const groupIds = [...new Set([...knownIds, ...wanted.keys()])];
+    await forAll(groupIds, GROUPS_AT_A_TIME, async (groupId) => {
+      const had = knownIds.has(groupId) ? await offsetsIn(attempt, groupId) : [];
+      // One group in use must not hide another that Varve refuses.
+      await writeGroup(attempt, groupId, had, wanted.get(groupId)?.offsets ?? []).catch((error) => {
+        if (!(error instanceof InUse)) throw error;
+        usedIds.push(groupId);
+      });
+    });
+    if (usedIds.length > 0)
+      throw new Obstacle(
+        `members already subscribe to these topics in Varve, and would miss their offsets; stop those of ${nameList(usedIds.sort())}`,
+      );
   } catch (error) {
     if ((await epochOf(deps)) === restoreEpoch) throw error;
     throw new StaleError(OVERTAKEN);
@@ -76,35 +88,48 @@ async function epochOf({ cluster, copier }: Deps): Promise<number> {
   return image.restoreEpoch ?? 0;
 }
 
-async function removeOthers(
-  { cluster, topics, restoreEpoch }: Attempt,
+/** What a group of Varve has in the closed topics. */
+async function offsetsIn({ cluster, topics }: Attempt, groupId: string): Promise<GroupOffset[]> {
+  try {
+    const request = { groupId };
+    const { offsets } = await callCoordinator(
+      cluster,
+      groupMethods.describeGroup,
+      request,
+      () => [],
+    );
+    return offsets.filter(({ topic }) => topics.has(topic));
+  } catch (error) {
+    // The import cannot have written to a group that it may not see.
+    if (hasCode(error, 'GROUP_ID_NOT_FOUND', 'GROUP_AUTHORIZATION_FAILED')) return [];
+    throw error;
+  }
+}
+
+/** Most groups have not moved since the trial, and a write for each would lengthen the downtime. */
+async function writeGroup(
+  attempt: Attempt,
   groupId: string,
-  wanted: KafkaGroup | undefined,
+  had: readonly GroupOffset[],
+  wanted: readonly GroupOffset[],
 ): Promise<void> {
-  const had = await callCoordinator(
-    cluster,
-    groupMethods.describeGroup,
-    { groupId },
-    () => [],
-  ).then(
-    ({ offsets }) => offsets,
-    (error: unknown) => {
-      // The import cannot have written to a group that it may not see.
-      if (hasCode(error, 'GROUP_ID_NOT_FOUND', 'GROUP_AUTHORIZATION_FAILED')) return [];
-      throw error;
-    },
-  );
-  const kept = new Set(wanted?.offsets.map(partitionName));
-  const others = had.filter((each) => topics.has(each.topic) && !kept.has(partitionName(each)));
-  for (const partitions of partsOf(others))
+  const { cluster, restoreEpoch, isTrial } = attempt;
+  const kept = new Set(wanted.map(partitionName));
+  for (const partitions of partsOf(had.filter((each) => !kept.has(partitionName(each)))))
     await removeOffsets(cluster, { groupId, partitions, restoreEpoch }).catch((error) => {
-      throw hasCode(error, 'GROUP_SUBSCRIBED_TO_TOPIC', 'NON_EMPTY_GROUP') ? inUse(groupId) : error;
+      throw hasCode(error, 'GROUP_SUBSCRIBED_TO_TOPIC', 'NON_EMPTY_GROUP') ? new InUse() : error;
     });
+  const textOf = (each: GroupOffset): string =>
+    `${partitionName(each)} ${each.offset} ${each.metadata}`;
+  const stored = new Set(had.map(textOf));
+  if (isTrial || wanted.some((each) => !stored.has(textOf(each))))
+    await commit(attempt, groupId, wanted);
 }
 
 async function commit(
   { cluster, topics, restoreEpoch }: Attempt,
-  { groupId, offsets: all }: KafkaGroup,
+  groupId: string,
+  all: readonly GroupOffset[],
 ): Promise<void> {
   const orSkip = `or add --skip-group ${groupId}`;
   const withIds = all.map((each) => {
@@ -123,7 +148,7 @@ async function commit(
       (response) => response.offsets,
     ).catch((error) => {
       if (!VarveError.is(error) || error.retriable) throw error;
-      if (error.code === 'NON_EMPTY_GROUP') throw inUse(groupId);
+      if (error.code === 'NON_EMPTY_GROUP') throw new InUse();
       const remedy =
         error.code === 'OFFSET_METADATA_TOO_LARGE' ? '; raise offset.metadata.max.bytes' : '';
       throw new BackupError(
@@ -134,8 +159,3 @@ async function commit(
 
 const hasCode = (error: unknown, ...codes: string[]): boolean =>
   VarveError.is(error) && codes.includes(error.code);
-
-const inUse = (groupId: string): Obstacle =>
-  new Obstacle(
-    `members of group ${groupId} already subscribe to these topics in Varve, and would miss their offsets; stop them`,
-  );

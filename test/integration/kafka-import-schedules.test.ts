@@ -161,7 +161,7 @@ test('a group that runs on Varve for an earlier set gets the offsets of the next
       )?.members.length,
   ).toBe(2);
   const run = world.start('t --finish --yes');
-  await run.says('members of group g already subscribe to these topics in Varve');
+  await run.says('and would miss their offsets; stop those of g');
   await early.consumer.close();
   expect(await run.ended).toMatchObject({ code: 0 });
   const late = member('t');
@@ -388,6 +388,29 @@ test('a closed topic gives and takes no offsets, as the import may still change 
   await run.ended;
   expect(await fetch()).toMatchObject({ errorCode: 0, committedOffset: 1 });
   expect(await commit()).toMatchObject({ errorCode: 0 });
+});
+
+test('a member that subscribes to a closed topic goes on with its others, and gets it when it opens', async () => {
+  const world = await importWorld(undefined, {}, { kafka: '127.0.0.1:0' });
+  await world.send('a=1');
+  await world.copy();
+  await world.client.admin().createTopic({ name: 'u', partitionCount: 1 });
+  await world.client.producer().send({ topic: 'u', value: 'open' });
+  const consumer = world.client.consumer({ group: 'g', topics: ['t', 'u'], from: 'earliest' });
+  const values = [];
+  void consumer.run({}, ({ value }) => void values.push(value)).catch(() => {});
+  await eventually(() => values).toHaveLength(1);
+  const caller = new KafkaCaller(world.target.kafkaAddress);
+  onTestFinished(() => caller.close());
+  // Java's classic consumer repeats its whole request while one partition has an error.
+  const { topics } = await caller.ask('OffsetFetch', 5, {
+    groupId: 'g',
+    topics: [{ name: 't', partitionIndexes: [0] }],
+  });
+  expect(topics[0].partitions).toMatchObject([{ errorCode: 0 }]);
+  await world.finish();
+  await eventually(() => values).toHaveLength(2);
+  await consumer.close();
 });
 
 test('a run that opens a topic fails if one that was open has lost records', async () => {

@@ -182,7 +182,7 @@ test('abandoning deletes only unfinished copies', async () => {
   });
   expect(await world.run('--all --abandon')).toMatchObject({
     code: 0,
-    stdout: 'deleted the copies of t, v\n',
+    stdout: expect.stringMatching(/^deleted the copies of t, v; stop any consumer/),
   });
   expect((await world.client.admin().listTopics()).map(({ name }) => name)).toEqual(['u']);
 });

@@ -1,32 +1,42 @@
+import type { GroupState } from '../../group/group-state.ts';
+import { readsTopic } from '../../group/offset-rules.ts';
 import { isBeingImported } from '../../metadata/backups.ts';
 import { type MetadataImage, topicByName, topicState } from '../../metadata/image.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 
-// A topic is closed while a restore or an import fills it. Its offsets are final only when it opens.
+// A topic is closed while a restore or an import fills it, and may still change its offsets. A
+// consumer asks for them only once, so one of the two must wait. The command waits while a member
+// subscribes to the topic, as that may have other topics to read. Other consumers wait for the command.
 
 export const TAKES_NO_OFFSETS: ProtocolError = {
   ...Errors.COORDINATOR_LOAD_IN_PROGRESS,
   message: 'a topic takes no offsets until "varve kafka import --finish" has opened it',
 };
 
-/**
- * Whether only the command that fills a topic may commit its offsets. That cannot hold for a restore:
- * up to `metadata.version` 6, its commits look like those of any tool.
- */
-export const isReserved = (image: MetadataImage, topic: string): boolean =>
-  isBeingImported(topicByName(image, topic));
+export const isClosed = (image: MetadataImage, topic: string): boolean =>
+  topicState(topicByName(image, topic)) === 'restoring';
 
-/** The partitions of those topics that are closed. */
-export const pendingInClosed = (
+/**
+ * Whether only the command that fills a topic may commit the group's offsets. That cannot hold for
+ * a restore: up to `metadata.version` 6, its commits look like those of any tool.
+ */
+export const isReserved = (
+  state: GroupState,
+  groupId: string,
+  image: MetadataImage,
+  topic: string,
+): boolean => isBeingImported(topicByName(image, topic)) && !readsTopic(state, groupId)(topic);
+
+/** Those partitions of the topics whose offsets a consumer of the group must wait for. */
+export function unsettledPartitions(
+  state: GroupState,
+  groupId: string,
   image: MetadataImage,
   topics: readonly string[],
-): { readonly partition: TopicPartition; readonly isPending: true }[] =>
-  [...new Set(topics)].flatMap((topic) => {
-    const found = topicByName(image, topic);
-    if (topicState(found) !== 'restoring') return [];
-    return found!.partitions.map((_, partition) => ({
-      partition: { topic, partition },
-      isPending: true,
-    }));
+): TopicPartition[] {
+  return [...new Set(topics)].flatMap((topic) => {
+    if (!isClosed(image, topic) || readsTopic(state, groupId)(topic)) return [];
+    return topicByName(image, topic)!.partitions.map((_, partition) => ({ topic, partition }));
   });
+}

@@ -42,7 +42,6 @@ import type { Partition } from '../../replication/partition.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
-import { pendingInClosed } from './closed-topics.ts';
 import type { GroupConfig } from './group-config.ts';
 import { type GroupLagDeps, largestLags } from './group-lag.ts';
 import { GroupMember, type MemberSink, type Membership } from './group-member.ts';
@@ -238,11 +237,12 @@ export class GroupCoordinator implements TopicListener {
     { asker, topics = [], ignoresTransactions }: StableQuery = {},
   ): Promise<readonly StableOffset[]> {
     // Before the read, as a topic may open during it.
-    const closed = pendingInClosed(this.#deps.image(), topics);
+    const image = this.#deps.image();
     const found = ignoresTransactions
       ? await this.offsets(groupId, asker)
       : await this.#afterTransactions(groupId, asker);
-    return [...found, ...closed];
+    const { offsets } = await this.shardOf(groupId);
+    return [...found, ...offsets.listUnsettled(groupId, image, topics)];
   }
 
   /**

@@ -80,7 +80,7 @@ export class GroupMember {
   #told: ReadonlySet<string>;
   /**
    * The member gets the others later. A transaction of their last owner is about to commit their
-   * offsets, or they are in the copy of a store that the group has yet to finish.
+   * offsets, their topic is closed, or they are in the copy of a store that the group has yet to finish.
    */
   #heldBack: readonly AssignedPartition[] = [];
   #unwatchOffsets: () => void = () => {};
@@ -247,7 +247,9 @@ export class GroupMember {
   }
 
   #mustWait(partition: AssignedPartition, inCopy: CopyLookup): boolean {
-    if (this.#shard.offsets.isPending(this.groupId, partition)) return true;
+    const { offsets } = this.#shard;
+    if (offsets.isPending(this.groupId, partition) || offsets.isClosed(partition.topic))
+      return true;
     if (partition.committedOffset >= 0 || this.#membership.fromEarliest) return false;
     return inCopy(partition.topic)?.kind === 'waiting';
   }

@@ -26,7 +26,7 @@ import {
   withoutGroup,
   withoutOffset,
 } from '../../group/offset-rules.ts';
-import { topicByName } from '../../metadata/image.ts';
+import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { StateAccount } from '../../model/state-account.ts';
@@ -34,7 +34,7 @@ import { STATE_STEPS } from '../../model/state-steps.ts';
 import type { TransactionMarker } from '../../records/control-batch.ts';
 import type { ProducerEpoch } from '../../transaction/transaction-state.ts';
 import type { ClassicMembers } from './classic-members.ts';
-import { isReserved, TAKES_NO_OFFSETS } from './closed-topics.ts';
+import { isClosed, isReserved, TAKES_NO_OFFSETS, unsettledPartitions } from './closed-topics.ts';
 import { CopyOffsets } from './copy-offsets.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
@@ -179,6 +179,10 @@ export class GroupOffsets {
     return [latest, committed].some((state) => isPending(state, groupId, image, partition));
   }
 
+  isClosed(topic: string): boolean {
+    return isClosed(this.#deps.image(), topic);
+  }
+
   /** Calls `listener` after each commit of the shard. The returned function removes it. */
   onCommitted(listener: () => void): () => void {
     return this.#runtime.onCommitted(listener);
@@ -199,6 +203,14 @@ export class GroupOffsets {
     return [...found.values()];
   }
 
+  /** The partitions of `topics` that were closed in `image`, unless a member subscribes to them. */
+  listUnsettled(groupId: string, image: MetadataImage, topics: readonly string[]): StableOffset[] {
+    return unsettledPartitions(this.#runtime.latest, groupId, image, topics).map((partition) => ({
+      partition,
+      isPending: true,
+    }));
+  }
+
   #mayGrow(state: GroupState, groupId: string): boolean {
     const { stopSmallGroups, stopLargeGroups } = STATE_STEPS;
     const isSmall = offsetsOf(state, groupId).size < FEW_OFFSETS;
@@ -217,28 +229,15 @@ export class GroupOffsets {
   }
 
   #check(groupId: string, request: CommitRequest, isInTransaction: boolean): ProtocolError {
-    if (request.isRestore) return this.#checkRestore(groupId, request);
     const error = isInTransaction
       ? this.#checkInTransaction(groupId, request)
       : this.#checkCommit(groupId, request);
-    if (error !== Errors.NONE) return error;
     const image = this.#deps.image();
-    return request.offsets.some(({ partition }) => isReserved(image, partition.topic))
-      ? TAKES_NO_OFFSETS
-      : error;
-  }
-
-  /**
-   * Topics move from Kafka in sets, so a group may have members for an earlier set. One that
-   * subscribes to a closed topic has already looked for its offsets, and would miss these.
-   */
-  #checkRestore(groupId: string, request: CommitRequest): ProtocolError {
-    const error = this.#checkCommit(groupId, request);
-    if (error === Errors.NONE) return error;
-    const [image, isRead] = [this.#deps.image(), readsTopic(this.#runtime.latest, groupId)];
-    const isUnseen = ({ partition: { topic } }: OffsetToCommit): boolean =>
-      isReserved(image, topic) && !isRead(topic);
-    return request.offsets.every(isUnseen) ? Errors.NONE : error;
+    const isFilled = ({ partition }: OffsetToCommit): boolean =>
+      isReserved(this.#runtime.latest, groupId, image, partition.topic);
+    // Topics move from Kafka in sets, so a group may have members for an earlier set.
+    if (request.isRestore) return request.offsets.every(isFilled) ? Errors.NONE : error;
+    return error === Errors.NONE && request.offsets.some(isFilled) ? TAKES_NO_OFFSETS : error;
   }
 
   /**

@@ -154,7 +154,7 @@ function checkTarget(image: MetadataImage, topics: readonly KafkaTopic[]): void 
       'TOPIC_ALREADY_EXISTS',
       isBeingImported(known)
         ? `topic ${name} is a copy of another topic: Kafka's was created again, or this is another Kafka; "varve kafka import ${name} --abandon" deletes the copy`
-        : `topic ${name} exists in Varve, and is no copy of Kafka's; delete it, or leave it out`,
+        : `topic ${name} exists in Varve, and is no unfinished copy of Kafka's; leave it out, or delete it if nobody needs its records`,
     );
   }
 }

@@ -62,7 +62,9 @@ export async function importTopics(
     if (options.abandon) {
       const deleted = await abandon(cluster, topics);
       const text =
-        deleted.length > 0 ? `deleted the copies of ${nameList(deleted)}` : 'there is no such copy';
+        deleted.length > 0
+          ? `deleted the copies of ${nameList(deleted)}; stop any consumer that waits for them, as it would miss the offsets of another import`
+          : 'there is no such copy';
       return { json: { deleted }, text: `${text}\n` };
     }
     using kafka = await connectToKafka(options, context, signal);

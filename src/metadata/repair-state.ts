@@ -9,7 +9,7 @@ export interface PartitionMarks {
   readonly isAutomatic: boolean;
   /**
    * Replicas that may have acknowledged records which the leader lacks. No move deletes
-   * them. Each leaves the list when it is in sync, or its broker is drained.
+   * them. Each leaves the list when it is in sync, or its broker is drained or replaced.
    */
   readonly heldFor: readonly NodeId[];
 }

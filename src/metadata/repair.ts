@@ -41,6 +41,14 @@ export function holdRecords(
   return markRecords(image, topicId, index, { heldFor });
 }
 
+/** Ends all holds for a node, whose records are given up. */
+export const endHolds = (image: MetadataImage, nodeId: NodeId): PartitionMarksRecord[] =>
+  [...image.topics.values()].flatMap(({ topicId, marks = [] }) =>
+    [...marks].flatMap(([index, { heldFor }]) =>
+      markRecords(image, topicId, index, { heldFor: heldFor.filter((id) => id !== nodeId) }),
+    ),
+  );
+
 export const repairRecord = (
   { repair }: MetadataImage,
   changes: Partial<RepairState>,

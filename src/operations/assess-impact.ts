@@ -1,6 +1,7 @@
 import { BRIEFLY, orNothing } from '../client/admin/briefly.ts';
 import { describesAll } from '../client/admin/describes-all.ts';
 import { measureLogs } from '../client/admin/measure-logs.ts';
+import { listPartitions } from '../client/admin/partitions.ts';
 import type { Admin } from '../client/api/admin.ts';
 import type { ConfigEntry } from '../client/api/admin-configs.ts';
 import type { TopicDescription } from '../client/api/admin-topics.ts';
@@ -24,6 +25,7 @@ import {
   type Impact,
   impactsOfDeletingQueue,
   impactsOfDeletingStore,
+  impactsOfEndingHolds,
   impactsOfEndingWaits,
   impactsOfMode,
   impactsOfMoves,
@@ -205,7 +207,18 @@ export const moveImpacts = (
   });
 
 export const replacementImpacts = (asking: Asking, nodeId: number): Promise<Impact[]> =>
-  orWarning(() => waitImpacts(asking, (_, id) => id === nodeId));
+  orWarning(async () => [
+    ...(await waitImpacts(asking, (_, id) => id === nodeId)),
+    ...(await holdImpacts(asking, [nodeId])),
+  ]);
+
+/** The impacts of draining or replacing brokers, which gives up their held replicas. */
+export const holdImpacts = (asking: Asking, nodeIds: readonly number[]): Promise<Impact[]> =>
+  orWarning(async () => {
+    if (nodeIds.length === 0) return [];
+    const options = { ...limitsOf(asking), withHidden: true };
+    return impactsOfEndingHolds(await listPartitions(asking.admin, options), nodeIds);
+  });
 
 /** The one check of all changes that can give up a replica for which a leader waits. */
 async function waitImpacts(asking: Asking, givesUp: GivesUp): Promise<Impact[]> {

@@ -1,3 +1,4 @@
+import type { ListedPartition } from '../client/admin/partitions.ts';
 import type { WaitingPartition } from '../client/api/admin-health.ts';
 import type { QueueDescription } from '../client/api/admin-queues.ts';
 import { readSetting, type Setting } from '../config/setting.ts';
@@ -368,6 +369,18 @@ export function impactsOfEndingWaits(
     }),
   );
 }
+
+export const impactsOfEndingHolds = (
+  partitions: readonly ListedPartition[],
+  nodeIds: readonly number[],
+): Impact[] =>
+  nodeIds.flatMap((id) => {
+    const held = partitions.filter(
+      ({ isHeld, replicaIds, isrIds }) => isHeld && replicaIds.includes(id) && !isrIds.includes(id),
+    );
+    const text = `this gives up the held replica of ${nameList(held.map(partitionName))} on node ${id}, which may have the only copy of acknowledged records, and no cancel takes that back. If you can, start node ${id} first`;
+    return held.length > 0 ? { text, deletes: true } : [];
+  });
 
 /** Whether the new settings let a leader serve without its witness. */
 export function endsWaits(change: Pick<TopicChange, 'before' | 'after'>): boolean {

@@ -207,22 +207,24 @@ export class FollowedPartition {
       to: log.logEndOffset,
       highWatermark,
     };
+    const safeTo = partition.follower.isHeld ? log.logEndOffset : highWatermark;
     // Without a common epoch, retention or compaction has made the records obsolete.
     if (
       divergence.epoch !== NO_LEADER_EPOCH &&
-      fields.from < highWatermark &&
+      fields.from < safeTo &&
       partition.follower.protects(markedEndOf(log))
     ) {
       this.#isOver = true;
-      partition.follower.conflict = { from: fields.from, to: highWatermark };
+      partition.follower.conflict = { from: fields.from, to: safeTo };
       this.#logger.error(
         fields,
-        'a replica stops and keeps its files, as its leader lacks acknowledged records; see varve cluster health',
+        'a replica stops and keeps its files, as its leader may lack acknowledged records; see varve cluster health',
       );
       return;
     }
     // Whatever ends the protection later, this may still be the only copy of those records.
-    if (partition.follower.conflict !== undefined && fields.from < highWatermark) {
+    const { conflict } = partition.follower;
+    if (conflict !== undefined && fields.from < Math.max(conflict.to, highWatermark)) {
       this.#isOver = true;
       log.markAsStray();
       return;

@@ -29,6 +29,11 @@ export class FollowerRole {
    * last unclean election; null while the cluster does not record those.
    */
   protectedFrom: LeaderEpoch | null = null;
+  /**
+   * The leader has gone on without comparing logs with this replica. So even records above its high
+   * watermark may have been acknowledged: a follower hears of that last.
+   */
+  isHeld = false;
   /** The safe records that the leader lacks. The replica keeps them, and does not follow. */
   conflict: { readonly from: Offset; readonly to: Offset } | undefined;
   /** Called when more of the log is flushed, or its start has risen. */

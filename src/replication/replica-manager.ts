@@ -659,6 +659,7 @@ export class ReplicaManager implements LookupState {
     partition.follower.protectedFrom = hasEpochMarkers(this.#image)
       ? lastUncleanEpoch(state)
       : null;
+    partition.follower.isHeld = marksOf(topic, index).heldFor.includes(this.nodeId);
     if (this.#damaged.update(partition, state) === 'refill') {
       this.#removeReplica(topic, index, 'it is damaged, and is made anew from its leader');
       this.#changePartition(topic, index, config);

@@ -140,7 +140,7 @@ function examine(services: Services, replica: Partition): Finding | undefined {
   if (replica.follower.conflict !== undefined && !log.isStray)
     return {
       kind: 'replica-stopped',
-      cause: `node ${nodeId} has acknowledged records that the leader lacks, and has stopped its replica to keep them`,
+      cause: `node ${nodeId} has records that the leader lacks and that may have been acknowledged, and has stopped its replica to keep them`,
       nextStep: `run "varve partition refill TOPIC PARTITION ${nodeId}" (or with only --node ${nodeId}, for all of that node), which sets those files aside and copies the leader's log`,
     };
   if (log.corruption !== null) {

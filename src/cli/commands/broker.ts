@@ -3,7 +3,7 @@ import { type ListedPartition, listPartitions } from '../../client/admin/partiti
 import { observer, STALE, stateOf } from '../../client/health/observed.ts';
 import { unfinishedUpgrade } from '../../model/features.ts';
 import { partitionName } from '../../model/ids.ts';
-import { moveImpacts, replacementImpacts } from '../../operations/assess-impact.ts';
+import { holdImpacts, moveImpacts, replacementImpacts } from '../../operations/assess-impact.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { wholeNumber } from '../arguments/option-values.ts';
@@ -100,23 +100,27 @@ export function addBroker(program: Command, context: CommandContext): void {
       // Validated first: if one partition has nowhere to go, none is moved.
       const planned = await admin.reassignPartitions(drained, { signal, validateOnly: true });
       throwIfAnyFailed(planned, errors);
-      const impacts = await moveImpacts(askingOf(admin, context), planned);
+      const asking = askingOf(admin, context);
+      const impacts = [
+        ...(await moveImpacts(asking, planned)),
+        ...(await holdImpacts(asking, drainedIds)),
+      ];
       const warned = await warnOfImpact(impacts, options, context);
       if (!dryRun) throwIfAnyFailed(await admin.reassignPartitions(drained, { signal }), errors);
       const isWaited = wait && !dryRun;
-      const isHeld = ({ replicaIds }: ListedPartition): boolean =>
+      const isOnThem = ({ replicaIds }: ListedPartition): boolean =>
         replicaIds.some((id) => drainedIds.includes(id));
       if (isWaited) {
         await untilMoved(
           admin,
-          isHeld,
+          isOnThem,
           (left, progress) => `${brokers} still holds ${left} partitions${progress}`,
           context,
         );
       }
       // The plan lacks the partitions that an earlier drain has begun to move.
       const stored = isWaited ? [] : await listPartitions(admin, { signal, withHidden: true });
-      const left = stored.filter(isHeld).length;
+      const left = stored.filter(isOnThem).length;
       // A partition that leaves several of them is there once for each, and the last one counts.
       const moves = [
         ...new Map(successes(planned).map((each) => [partitionName(each), each])).values(),

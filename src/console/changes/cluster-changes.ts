@@ -5,6 +5,7 @@ import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
 import {
   brokerSettingImpacts,
+  holdImpacts,
   moveImpacts,
   replacementImpacts,
 } from '../../operations/assess-impact.ts';
@@ -126,7 +127,11 @@ export async function planMoves(
   summary: string,
 ): Promise<Plan> {
   const moves = succeeded(await admin.reassignPartitions(request, DRY_RUN));
-  return planOfMoves(summary, moves, await moveImpacts(asking, moves), async () =>
+  const impacts = [
+    ...(await moveImpacts(asking, moves)),
+    ...(await holdImpacts(asking, request.drainedIds ?? [])),
+  ];
+  return planOfMoves(summary, moves, impacts, async () =>
     succeeded(await admin.reassignPartitions(request)),
   );
 }

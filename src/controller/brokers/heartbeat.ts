@@ -7,6 +7,7 @@ import { ApiError, Errors } from '../../model/errors.ts';
 import type { BrokerEpoch, DamagedReplica, NodeId } from '../../model/ids.ts';
 import type { ListClusterEventsResponse } from '../../rpc/generated/varve/v1/admin.ts';
 import { giveUpReplicas, resignSome } from '../partitions/partition-changes.ts';
+import { isCordoned } from './cordon.ts';
 import { recordsOfState } from './fence-brokers.ts';
 
 export interface BrokerHeartbeat {
@@ -74,9 +75,13 @@ export function heartbeat(
   const { state, records } = nextState(image, broker, beat, isCaughtUp);
   const isFenced = state === 'fenced';
   const shouldShutdown = beat.wantsShutdown && isFenced;
-  const holds = (beat.conflicts ?? []).flatMap(({ topicId, partition }) =>
-    holdRecords(image, topicId, partition, [nodeId]),
-  );
+  // A drain has given up the replicas that leave. Their node sets their files aside.
+  const isDrained = ({ topicId, partition }: DamagedReplica): boolean =>
+    isCordoned(image, nodeId) &&
+    image.topics.get(topicId)?.partitions[partition]?.removing.includes(nodeId) === true;
+  const holds = (beat.conflicts ?? [])
+    .filter((each) => !isDrained(each))
+    .flatMap(({ topicId, partition }) => holdRecords(image, topicId, partition, [nodeId]));
   return { records: [...holds, ...records], response: { isFenced, isCaughtUp, shouldShutdown } };
 }
 

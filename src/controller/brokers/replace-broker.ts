@@ -1,6 +1,7 @@
 import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
 import type { BrokerImage, MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { endHolds } from '../../metadata/repair.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { REPLICATION_LEVEL } from '../../model/features.ts';
@@ -43,7 +44,8 @@ export function replaceBroker(
   }
   requireFeature(image, REPLICATION_LEVEL, 'replacing a broker needs', 'INVALID_UPDATE_VERSION');
   const records = giveUpReplicas(image, nodeId, replicasOf(image, nodeId));
-  return { records: [...records, lostRecord(broker, position, role)], response: undefined };
+  const lost = lostRecord(broker, position, role);
+  return { records: [...records, ...endHolds(image, nodeId), lost], response: undefined };
 }
 
 /** Lets the replacement of a lost voter come as an observer. */

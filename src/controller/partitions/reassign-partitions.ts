@@ -162,7 +162,7 @@ function drainBroker(
     for (const [index, partition] of topic.partitions.entries()) {
       const target = targetOf(partition);
       const { isAutomatic, heldFor: held } = marksOf(topic, index);
-      // No other command gives up a held replica, as none names its broker.
+      // No other move gives up a held replica, as none names its broker.
       const heldFor = held.filter((node) => node !== nodeId);
       if (!target.includes(nodeId)) {
         // The move becomes the operator's.

@@ -23,7 +23,9 @@ export function* weaknessesOf(
     broker.roomBytes = Number.POSITIVE_INFINITY;
   }
   for (const { placed, marks, topic } of entries)
-    yield void Object.assign(placed, { isFixed: marks.isPinned || topic.deletion !== undefined });
+    yield void Object.assign(placed, {
+      isFixed: marks.isPinned || marks.heldFor.length > 0 || topic.deletion !== undefined,
+    });
   const findings = voterWeaknesses(situation, layout, listedIds);
   const empty = yield* emptyBrokers(layout, entries);
   const balancer = new Balancer(layout);

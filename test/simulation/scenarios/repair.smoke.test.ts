@@ -231,12 +231,17 @@ test('automatic moves are throttled, a rebalance takes them over, and a cancel e
 });
 
 /** Node 1 is elected and waits for node 2, which is away. Node 3 lacks the second record. */
-async function waitingForWitness(configs = {}, isOlder = false) {
+async function waitingForWitness(configs = {}, isOlder = false, isSudden = false) {
   const world = await written({ configs });
   await world.crash(3);
   const rollBack = world.snapshot(1);
-  await world.send('second');
-  await world.crash(2, 1);
+  if (isSudden) {
+    const producer = world.client.producer({ value: 'string' });
+    await world.cluster.run(producer.send({ topic: 't', value: '<second>' }));
+    world.cluster.crash(2, 'power');
+    await world.settle();
+  } else await world.send('second').then(() => world.crash(2));
+  await world.crash(1);
   if (isOlder) rollBack();
   await world.start(1, 3);
   expect(await world.values()).toBeUndefined();
@@ -249,7 +254,11 @@ async function waitingForWitness(configs = {}, isOlder = false) {
   };
   const heldFor = () =>
     [...world.cluster.node(4).server.image.topics.values()][0].marks?.get(0).heldFor;
-  return { ...world, goOn, heldFor };
+  const { env } = world.cluster.clients;
+  const connect = () =>
+    openClient({ brokers: [`${hostOf(4)}:9095`] }, { env, transport: world.cluster.transport });
+  const cli = (line: string) => world.cluster.run(varve(line.split(' '), { env, connect }));
+  return { ...world, goOn, heldFor, cli };
 }
 
 test('a leader goes on without its witness, loses nothing, and is held until the witness is back', async () => {
@@ -285,13 +294,36 @@ test('if the disk of that leader was older, the witness keeps the record, and on
   expect(await world.values()).toEqual(['first']);
   await world.start(2);
   expect([world.replica(2).follower.conflict, world.heldFor()]).toEqual([{ from: 1, to: 2 }, [2]]);
-  const { env } = world.cluster.clients;
-  const connect = () =>
-    openClient({ brokers: [`${hostOf(4)}:9095`] }, { env, transport: world.cluster.transport });
-  const cli = (line: string) => world.cluster.run(varve(line.split(' '), { env, connect }));
+  const { cli } = world;
   expect((await cli('partition describe t')).stdout).toMatch(/HELD\nt .* yes\n/);
   const { stdout } = await cli('partition refill --node 2');
   expect(stdout).toContain('node 2 copies t-0 again');
   await world.settle();
   expect(world.heldFor()).toEqual([]);
+});
+
+test('a witness keeps a record although it has not heard that it was acknowledged', async () => {
+  const world = await waitingForWitness({}, true, true);
+  await world.goOn();
+  await world.start(2);
+  const { follower, log } = world.replica(2);
+  expect([log.highWatermark, follower.conflict]).toEqual([1, { from: 1, to: 2 }]);
+});
+
+test('a slow drain of a replica that conflicts warns, and ends', async () => {
+  const world = await waitingForWitness({}, true);
+  await world.goOn();
+  for (let count = 0; count < 3; count++) await world.send('x'.repeat(200_000));
+  await world.start(2);
+  await world.cli('config set reassignment.throttled.rate=50KiB');
+  expect((await world.cli('broker drain 2 --no-wait')).stderr).toContain('held replica of t-0');
+  await world.cluster.pass(60_000);
+  expect(world.replica(2)).toBeUndefined();
+});
+
+test('the replacement of a held node warns, and ends the hold', async () => {
+  const world = await waitingForWitness();
+  await world.goOn();
+  const { stderr } = await world.cli('broker replace 2');
+  expect([stderr, world.heldFor()]).toEqual([expect.stringContaining('held replica of t-0'), []]);
 });

@@ -413,6 +413,41 @@ test('a member that subscribes to a closed topic goes on with its others, and ge
   await consumer.close();
 });
 
+test('a member that has dropped a closed topic holds the cut-over up until it has given it back', async () => {
+  const world = await importWorld(undefined, {}, { kafka: '127.0.0.1:0' });
+  await world.send('a=1');
+  await world.copy();
+  await world.kafka.admin().resetGroupOffsets('g', [{ ...place, to: { offset: 1 } }]);
+  const caller = new KafkaCaller(world.target.kafkaAddress);
+  onTestFinished(() => caller.close());
+  const beat = (fields) =>
+    caller.ask('ConsumerGroupHeartbeat', 1, {
+      ...{
+        groupId: 'g',
+        memberId: 'm',
+        instanceId: null,
+        rackId: null,
+        rebalanceTimeoutMs: 60_000,
+      },
+      ...{ subscribedTopicRegex: null, serverAssignor: null, topicPartitions: null },
+      ...fields,
+    });
+  await world.client
+    .admin()
+    .describeGroup('g')
+    .catch(() => {});
+  let joined;
+  await eventually(async () => {
+    joined = await beat({ memberEpoch: 0, subscribedTopicNames: ['t'], topicPartitions: [] });
+    return joined.assignment?.topicPartitions;
+  }).toHaveLength(1);
+  await beat({ memberEpoch: joined.memberEpoch, subscribedTopicNames: ['other'] });
+  const run = world.start('t --finish --yes');
+  await run.says('waiting, as members already subscribe');
+  await beat({ memberEpoch: -1, subscribedTopicNames: null });
+  expect(await run.ended).toMatchObject({ code: 0 });
+});
+
 test('a run that opens a topic fails if one that was open has lost records', async () => {
   const world = await importWorld({ t: {}, u: {} });
   await world.finish('t');

@@ -26,7 +26,7 @@ export const isReserved = (
   groupId: string,
   image: MetadataImage,
   topic: string,
-): boolean => isBeingImported(topicByName(image, topic)) && !readsTopic(state, groupId)(topic);
+): boolean => isBeingImported(topicByName(image, topic)) && !isInUse(state, groupId, image, topic);
 
 /** Those partitions of the topics whose offsets a consumer of the group must wait for. */
 export function unsettledPartitions(
@@ -36,7 +36,13 @@ export function unsettledPartitions(
   topics: readonly string[],
 ): TopicPartition[] {
   return [...new Set(topics)].flatMap((topic) => {
-    if (!isClosed(image, topic) || readsTopic(state, groupId)(topic)) return [];
+    if (!isClosed(image, topic) || isInUse(state, groupId, image, topic)) return [];
     return topicByName(image, topic)!.partitions.map((_, partition) => ({ topic, partition }));
   });
+}
+
+/** A member that has changed its subscription still commits the partitions that it gives up. */
+function isInUse(state: GroupState, groupId: string, image: MetadataImage, topic: string): boolean {
+  const owners = state.modern.get(groupId)?.owners.get(topicByName(image, topic)!.topicId);
+  return (owners?.size ?? 0) > 0 || readsTopic(state, groupId)(topic);
 }

@@ -64,6 +64,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   /** Partitions that had no leader at the start, and where they are to begin. */
   #late: readonly PartitionReader[] = [];
   #lateFrom: LookupPosition = 'earliest';
+  #topicIds: ReadonlyMap<string, string> = new Map();
   #isIterating = false;
   #isStopped = false;
   #closed = false;
@@ -281,13 +282,14 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     const partitions = topics.flatMap((topic) =>
       chosenPartitions(topic, subscription.get(topic.name)),
     );
+    const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]));
+    this.#topicIds = ids;
     let ranges = await this.#findRanges(partitions, from, Math.min(timeoutMs, MAX_WAIT_MS));
     if (!ranges.some((range) => range !== undefined)) {
       // Without any partition the loop fails, and says why.
       await this.#expectLeaders(partitions, timeoutMs);
       ranges = await this.#findRanges(partitions, from, timeoutMs);
     }
-    const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]));
     const readers = partitions.map((one, at) => this.#add(one, ids.get(one.topic)!, ranges[at]));
     this.#late = readers.filter(({ isPlaced }) => !isPlaced);
     // Records that are written meanwhile are not to be missed.
@@ -304,7 +306,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   ): Promise<(ReadRange | undefined)[]> {
     const { untilEnd, readCommitted } = this.#settings;
     const { offsets } = this.#deps;
-    const options = { readCommitted, timeoutMs, signal: this.#signal };
+    const options = { readCommitted, timeoutMs, signal: this.#signal, topicIds: this.#topicIds };
     // The end is fetched first, so records written between the two calls lie beyond it.
     const ends = untilEnd
       ? await offsets.findSome(partitions, 'latest', options)

@@ -12,6 +12,8 @@ export interface OffsetLookupOptions {
   readonly readCommitted: boolean;
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
+  /** By name. The look-up fails rather than give the offsets of another topic of that name. */
+  readonly topicIds?: ReadonlyMap<string, string>;
 }
 
 /** With `last`, a `timestampMs` counts back from that time instead of from the end. */
@@ -95,7 +97,7 @@ export class OffsetLookup {
   async #ask(
     partitions: readonly TopicPartition[],
     spec: Omit<OffsetQuery, 'topic' | 'partition' | 'topicId'>,
-    { timeoutMs, signal, readCommitted }: OffsetLookupOptions,
+    { timeoutMs, signal, readCommitted, topicIds }: OffsetLookupOptions,
     someAreEnough: boolean,
   ): Promise<(number | undefined)[]> {
     const markers = new MarkerWait();
@@ -109,7 +111,7 @@ export class OffsetLookup {
           topic,
           partition,
           ...spec,
-          topicId: this.#metadata.topic(topic)?.topicId ?? '',
+          topicId: this.#idOf(topic, topicIds?.get(topic)),
         })),
         readCommitted,
       }),
@@ -122,6 +124,13 @@ export class OffsetLookup {
         ? undefined
         : markers.offsetOf(response),
     );
+  }
+
+  /** The cache also goes back to a deleted topic, when a broker that is cut off has refreshed it. */
+  #idOf(topic: string, wanted: string | undefined): string {
+    const known = this.#metadata.topic(topic)?.topicId ?? wanted ?? '';
+    if (wanted !== undefined && known !== wanted) throw topicRecreated(topic);
+    return known;
   }
 
   /** False to retry. Throws an error that is not retriable. */
@@ -142,3 +151,9 @@ export class OffsetLookup {
     return false;
   }
 }
+
+export const topicRecreated = (topic: string): VarveError =>
+  new VarveError(
+    'INCONSISTENT_TOPIC_ID',
+    `topic ${topic} was deleted and made anew while it was read: its offsets mean other records now; make a new consumer to read it`,
+  );

@@ -42,12 +42,13 @@ const SQLITE = { BUSY: 5, LOCKED: 6, NOMEM: 7, IOERR: 10, FULL: 13, PROTOCOL: 15
 
 const NETWORK = /^E(CONNREFUSED|CONNRESET|PIPE|TIMEDOUT|HOSTUNREACH|NETUNREACH|AI_AGAIN)$/;
 
-/** Prisma puts these kinds in place of a socket's error. */
-const PRISMA_NETWORK: ReadonlySet<unknown> = new Set([
-  'DatabaseNotReachable',
-  'ConnectionClosed',
-  'SocketTimeout',
-]);
+/**
+ * How libraries name what they put in place of a socket's error, such as `CONNECT_TIMEOUT` of
+ * postgres.js, `ConnectionClosed` of Prisma, or TypeORM's released `QueryRunner`. Messages do not
+ * count, as they may quote an event.
+ */
+const LOST_CONNECTION =
+  /(connect(ion)?|socket)_?(closed|lost|timed?_?out)|NotReachable|QueryRunner\w*Released/i;
 
 /** The SQLSTATE classes for a wrong login, database or privilege. */
 const REFUSED_LOGIN = /^(28|3D|42)/;
@@ -87,7 +88,5 @@ export const isOutage = (error: unknown): boolean =>
       syscall === 'getaddrinfo' ||
       // The server or a pooler has ended the session. Poolers have no codes of their own.
       (severity === 'FATAL' && !REFUSED_LOGIN.test(String(originalCode ?? code))) ||
-      PRISMA_NETWORK.has(kind) ||
-      // TypeORM releases a connection that fails, and keeps no cause.
-      /^QueryRunner\w*AlreadyReleasedError$/.test(String(name)),
+      [code, kind, name].some((each) => typeof each === 'string' && LOST_CONNECTION.test(each)),
   );

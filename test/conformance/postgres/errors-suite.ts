@@ -66,7 +66,9 @@ async function judgeErrors({ load, postgres, pool }: World, library: string): Pr
   await judge('a duplicate', false, (tx) => tx.insert(0));
   await judge('a missing table', false, (tx) => tx.query('DELETE FROM missing'));
   await judge('a missing parameter', false, (tx) => tx.query('DELETE FROM items WHERE n = $1'));
-  await db.transaction(() => judge('a full pool', true, () => {})).catch(() => {});
+  // The pool of postgres.js has no timeout.
+  if (!library.endsWith('postgres.js'))
+    await db.transaction(() => judge('a full pool', true, () => {})).catch(() => {});
   await judge('a session that ends in a statement', true, (tx) =>
     tx.query('SELECT pg_terminate_backend(pg_backend_pid())'),
   );
@@ -91,7 +93,7 @@ async function judgeSilence({ load }: World, library: string): Promise<void> {
     await db.transaction(async () => {});
   };
   const error = await begin().catch(Object);
-  ok(isTransientDatabaseError(error), inspect(error, { depth: 4 }));
+  ok(isTransient(error), inspect(error, { depth: 4 }));
 }
 
 /** One projection for each library. Each must see several errors, and go on. */

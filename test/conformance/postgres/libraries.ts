@@ -9,6 +9,7 @@ const PACKAGES = {
   '@prisma/client': '7.10.1',
   'drizzle-orm': '0.45.4',
   pg: '8.23.1',
+  postgres: '4.4.0',
   prisma: '7.10.1',
   sequelize: '6.37.8',
   typeorm: '1.1.4',
@@ -120,6 +121,29 @@ export const LIBRARIES: Readonly<Record<string, Open>> = {
           .finally(() => connection.release());
       },
       [Symbol.asyncDispose]: () => pool.end(),
+    };
+  },
+
+  async 'Drizzle on postgres.js'(load, url) {
+    const { pgTable, integer } = load('drizzle-orm/pg-core');
+    // It would ignore the port beside a socket's folder.
+    const { port } = new URL(url);
+    const sql = load('postgres').default(url, {
+      max: 1,
+      connect_timeout: POOL_WAIT_MS / 1_000,
+      port,
+    });
+    const db = load('drizzle-orm/postgres-js').drizzle(sql);
+    const items = pgTable('items', { n: integer() });
+    return {
+      transaction: (work) =>
+        db.transaction((tx) =>
+          work({
+            query: (text) => tx.execute(text),
+            insert: (n) => tx.insert(items).values({ n }),
+          }),
+        ),
+      [Symbol.asyncDispose]: () => sql.end({ timeout: 0 }),
     };
   },
 

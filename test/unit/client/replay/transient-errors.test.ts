@@ -62,6 +62,9 @@ test.for([
   ['transient', ofTransaction('Unable to start a transaction in the given time.')],
   ['transient', ofTransaction('A query cannot be executed on an expired transaction.')],
   ['permanent', ofTransaction('A query cannot be executed on a committed transaction.')],
+  ['outage', error('write CONNECT_TIMEOUT', { code: 'CONNECT_TIMEOUT' })],
+  ['outage', error('write CONNECTION_CLOSED', { code: 'CONNECTION_CLOSED' })],
+  ['permanent', error('invalid status: connection_lost')],
   ['outage', ofAdapter('P1001', { kind: 'DatabaseNotReachable' })],
   ['outage', error('Query runner already released.', { name: 'QueryRunnerAlreadyReleasedError' })],
   [

@@ -378,7 +378,7 @@ export const impactsOfEndingHolds = (
     const held = partitions.filter(
       ({ isHeld, replicaIds, isrIds }) => isHeld && replicaIds.includes(id) && !isrIds.includes(id),
     );
-    const text = `this gives up the held replica of ${nameList(held.map(partitionName))} on node ${id}, which may have the only copy of acknowledged records, and no cancel takes that back. If you can, start node ${id} first`;
+    const text = `this gives up the held replica of ${nameList(held.map(partitionName))} on node ${id}, which may have the only copy of acknowledged records, and no cancel takes that back. If you need them, copy its files first`;
     return held.length > 0 ? { text, deletes: true } : [];
   });
 

@@ -1,6 +1,5 @@
 import type { Clock } from '../env/ports.ts';
 import { LeaderEpochs } from '../log/format/leader-epochs.ts';
-import type { Log } from '../log/log.ts';
 import { isActive, type MetadataImage, type PartitionImage } from '../metadata/image.ts';
 import { type NodeId, offset, partitionName } from '../model/ids.ts';
 import type { Background } from '../telemetry/background.ts';
@@ -79,7 +78,7 @@ export class DamagedReplicas {
     if (leader === null || [leader, ...isr, ...eligible].includes(this.#self)) return 'keep';
     if (follower.newestEpoch === leaderEpoch) return 'keep';
     if (log.isStray || this.#redundant.has(replica)) return 'refill';
-    const end = safeEndOf(log);
+    const end = safeEndOf(replica);
     if (isEmpty(end) || !follower.protects(end)) return 'refill';
     this.#waiting.set(replica, state);
     return 'keep';
@@ -102,9 +101,9 @@ export class DamagedReplicas {
 
   async #compare(leader: NodeId, waiting: readonly [Partition, PartitionImage][]): Promise<void> {
     if (this.#asked.has(leader)) return;
-    const requests = waiting.map(([{ topicPartition, topicId, log }, { leaderEpoch }]) => ({
-      ...topicPartition,
-      end: { topicId, leaderEpoch, ...safeEndOf(log) },
+    const requests = waiting.map(([replica, { leaderEpoch }]) => ({
+      ...replica.topicPartition,
+      end: { topicId: replica.topicId, leaderEpoch, ...safeEndOf(replica) },
     }));
     this.#asked.add(leader);
     const ends = await this.#deps
@@ -139,10 +138,12 @@ export class DamagedReplicas {
 }
 
 /** Where the safe records of a log end. Of an unreadable log, only the checkpoint knows that. */
-function safeEndOf(log: Log): MarkedEnd {
+function safeEndOf({ log, follower }: Partition): MarkedEnd {
   const { logStartOffset, leaderEpochs, highWatermark, markerEpoch } = log;
   const saved = log.corruption === null ? null : log.checkpoint();
-  const safe = saved ? Math.min(saved.highWatermark, saved.endOffset) : highWatermark;
+  const endOffset = saved?.endOffset ?? log.logEndOffset;
+  const known = saved ? Math.min(saved.highWatermark, endOffset) : highWatermark;
+  const safe = follower.keepsTail ? endOffset : known;
   const end = endOf({
     leaderEpochs: saved ? new LeaderEpochs(saved.epochs) : leaderEpochs,
     logStartOffset,

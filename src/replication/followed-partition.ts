@@ -207,7 +207,7 @@ export class FollowedPartition {
       to: log.logEndOffset,
       highWatermark,
     };
-    const safeTo = partition.follower.isHeld ? log.logEndOffset : highWatermark;
+    const safeTo = partition.follower.keepsTail ? log.logEndOffset : highWatermark;
     // Without a common epoch, retention or compaction has made the records obsolete.
     if (
       divergence.epoch !== NO_LEADER_EPOCH &&
@@ -237,7 +237,7 @@ export class FollowedPartition {
       await partition.follower.truncate(() => log.truncateFullyAndStartAt(divergence.endOffset));
       return;
     }
-    const keepsSafeRecords = target >= highWatermark;
+    const keepsSafeRecords = target >= safeTo;
     if (keepsSafeRecords)
       this.#logger.info(fields, 'a replica cuts off records that were never safe');
     else this.#logger.warn(fields, 'a replica cuts off records that its leader does not have');

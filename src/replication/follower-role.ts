@@ -30,10 +30,10 @@ export class FollowerRole {
    */
   protectedFrom: LeaderEpoch | null = null;
   /**
-   * The leader has gone on without comparing logs with this replica. So even records above its high
-   * watermark may have been acknowledged: a follower hears of that last.
+   * Whether records above the high watermark count as safe, too. They may have been acknowledged, as
+   * a follower hears of that last, and the leader has gone on without comparing logs with this one.
    */
-  isHeld = false;
+  keepsTail = false;
   /** The safe records that the leader lacks. The replica keeps them, and does not follow. */
   conflict: { readonly from: Offset; readonly to: Offset } | undefined;
   /** Called when more of the log is flushed, or its start has risen. */

@@ -659,7 +659,9 @@ export class ReplicaManager implements LookupState {
     partition.follower.protectedFrom = hasEpochMarkers(this.#image)
       ? lastUncleanEpoch(state)
       : null;
-    partition.follower.isHeld = marksOf(topic, index).heldFor.includes(this.nodeId);
+    // Load leaves such a tail after any power cut, and with a limit on the wait no operator is near.
+    partition.follower.keepsTail =
+      marksOf(topic, index).heldFor.includes(this.nodeId) && config.witnessWaitMs < 0;
     if (this.#damaged.update(partition, state) === 'refill') {
       this.#removeReplica(topic, index, 'it is damaged, and is made anew from its leader');
       this.#changePartition(topic, index, config);

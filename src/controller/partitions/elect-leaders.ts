@@ -6,11 +6,12 @@ import {
   topicByName,
 } from '../../metadata/image.ts';
 import type { PartitionChangeRecord } from '../../metadata/metadata-records.ts';
+import { allowsUncleanElection } from '../../metadata/topic-safety.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import { giveUpWitnesses } from './give-up-witnesses.ts';
-import { changeAndHold, changeEach, changePartition } from './partition-changes.ts';
+import { changeAndHold, changeEach, changePartition, markAndChange } from './partition-changes.ts';
 
 export interface ElectionRequest {
   /** An empty list means all partitions that need an election. */
@@ -139,6 +140,9 @@ function elect(
       return refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
     }
     const wanted = { isr: [next], leader: next, lost: new Set(replicas), isUnclean };
+    // Such a topic gives records up without asking, so it must also be rebuilt without a command.
+    if (allowsUncleanElection(image, topic))
+      return plan.add(markAndChange(image, topic, index, {}, wanted));
     return plan.add(changeAndHold(image, topic, index, wanted));
   }
   if (!isr.includes(preferred) || !isInService(preferred)) {

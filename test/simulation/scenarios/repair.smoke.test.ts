@@ -310,6 +310,33 @@ test('a witness keeps a record although it has not heard that it was acknowledge
   expect([log.highWatermark, follower.conflict]).toEqual([1, { from: 1, to: 2 }]);
 });
 
+test('so does a damaged one', async () => {
+  const world = await waitingForWitness({}, true, true);
+  await world.goOn();
+  world.damage(2, 'first');
+  await world.start(2);
+  await world.cluster.pass(60_000);
+  expect(world.replica(2).follower.conflict).toMatchObject({ to: 2 });
+});
+
+test('with witness.wait.ms such a record needs no operator', async () => {
+  const world = await waitingForWitness({ 'witness.wait.ms': '20s' }, true, true);
+  await world.cluster.pass(30_000);
+  await world.start(2);
+  expect([world.replica(2).follower.conflict, world.heldFor()]).toEqual([undefined, []]);
+});
+
+test.each([
+  [true, []],
+  [false, [2]],
+])('an unclean election holds only if the topic enables none (%s)', async (isEnabled, held) => {
+  const world = await waitingForWitness();
+  const set = { 'unclean.leader.election.enable': `${isEnabled}` };
+  await world.cluster.run(world.admin.alterConfigs([{ name: 't', set }]));
+  await world.electUnclean();
+  expect([await world.values(), world.heldFor()]).toEqual([['first', 'second'], held]);
+});
+
 test('a slow drain of a replica that conflicts warns, and ends', async () => {
   const world = await waitingForWitness({}, true);
   await world.goOn();

@@ -212,8 +212,18 @@ export const replacementImpacts = (asking: Asking, nodeId: number): Promise<Impa
     ...(await holdImpacts(asking, [nodeId])),
   ]);
 
+/** Like `moveImpacts`, for moves that may drain brokers. */
+export const drainImpacts = async (
+  asking: Asking,
+  planned: Parameters<typeof moveImpacts>[1],
+  drainedIds: readonly number[],
+): Promise<Impact[]> => [
+  ...(await moveImpacts(asking, planned)),
+  ...(await holdImpacts(asking, drainedIds)),
+];
+
 /** The impacts of draining or replacing brokers, which gives up their held replicas. */
-export const holdImpacts = (asking: Asking, nodeIds: readonly number[]): Promise<Impact[]> =>
+const holdImpacts = (asking: Asking, nodeIds: readonly number[]): Promise<Impact[]> =>
   orWarning(async () => {
     if (nodeIds.length === 0) return [];
     const options = { ...limitsOf(asking), withHidden: true };

@@ -3,7 +3,7 @@ import { type ListedPartition, listPartitions } from '../../client/admin/partiti
 import { observer, STALE, stateOf } from '../../client/health/observed.ts';
 import { unfinishedUpgrade } from '../../model/features.ts';
 import { partitionName } from '../../model/ids.ts';
-import { holdImpacts, moveImpacts, replacementImpacts } from '../../operations/assess-impact.ts';
+import { drainImpacts, replacementImpacts } from '../../operations/assess-impact.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { wholeNumber } from '../arguments/option-values.ts';
@@ -100,11 +100,7 @@ export function addBroker(program: Command, context: CommandContext): void {
       // Validated first: if one partition has nowhere to go, none is moved.
       const planned = await admin.reassignPartitions(drained, { signal, validateOnly: true });
       throwIfAnyFailed(planned, errors);
-      const asking = askingOf(admin, context);
-      const impacts = [
-        ...(await moveImpacts(asking, planned)),
-        ...(await holdImpacts(asking, drainedIds)),
-      ];
+      const impacts = await drainImpacts(askingOf(admin, context), planned, drainedIds);
       const warned = await warnOfImpact(impacts, options, context);
       if (!dryRun) throwIfAnyFailed(await admin.reassignPartitions(drained, { signal }), errors);
       const isWaited = wait && !dryRun;

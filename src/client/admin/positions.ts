@@ -19,10 +19,10 @@ export async function placesOf<T extends Position>(
   const places = resets.flatMap((reset) => {
     const { topic, partition } = reset;
     const { partitions, topicId, error } = topics.get(topic)!;
+    const at = (index: number) => ({ ...reset, partition: index, topicId: topicId || undefined });
+    if (partition !== undefined) return at(partitionIndex(partition, topic));
     // For an unknown topic, the request for its first partition returns the error.
-    const all = error === undefined ? partitions.map((each) => each.partition) : [0];
-    const indexes = partition === undefined ? all : [partitionIndex(partition, topic)];
-    return indexes.map((index) => ({ ...reset, partition: index, topicId: topicId || undefined }));
+    return error === undefined ? partitions.map((each) => at(each.partition)) : at(0);
   });
   return [...new Map(places.map((each) => [partitionName(each), each])).values()];
 }

@@ -5,8 +5,7 @@ import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
 import {
   brokerSettingImpacts,
-  holdImpacts,
-  moveImpacts,
+  drainImpacts,
   replacementImpacts,
 } from '../../operations/assess-impact.ts';
 import { repairNews } from '../../operations/automatic-repair.ts';
@@ -127,10 +126,7 @@ export async function planMoves(
   summary: string,
 ): Promise<Plan> {
   const moves = succeeded(await admin.reassignPartitions(request, DRY_RUN));
-  const impacts = [
-    ...(await moveImpacts(asking, moves)),
-    ...(await holdImpacts(asking, request.drainedIds ?? [])),
-  ];
+  const impacts = await drainImpacts(asking, moves, request.drainedIds ?? []);
   return planOfMoves(summary, moves, impacts, async () =>
     succeeded(await admin.reassignPartitions(request)),
   );

@@ -33,6 +33,7 @@ export function* weaknessesOf(
   const together = entries.filter(({ placed }) => balancer.changed.has(placed));
   if (empty.length > 0) yield* balancer.evenOut();
   const emptyIds = empty.flatMap(({ replicas, nodeId }) => (replicas > 0 ? nodeId : []));
+  if (emptyIds.length === 0 && together.length === 0) return findings;
   const nextStep = adviceOf(situation, yield* overfilled(entries, rooms));
   if (emptyIds.length > 0)
     findings.push({

@@ -141,9 +141,9 @@ export class DamagedReplicas {
 function safeEndOf({ log, follower }: Partition): MarkedEnd {
   const { logStartOffset, leaderEpochs, highWatermark, markerEpoch } = log;
   const saved = log.corruption === null ? null : log.checkpoint();
-  const endOffset = saved?.endOffset ?? log.logEndOffset;
-  const known = saved ? Math.min(saved.highWatermark, endOffset) : highWatermark;
-  const safe = follower.keepsTail ? endOffset : known;
+  const safe = saved
+    ? follower.safeEnd(saved.highWatermark, saved.endOffset)
+    : follower.safeEnd(highWatermark, log.logEndOffset);
   const end = endOf({
     leaderEpochs: saved ? new LeaderEpochs(saved.epochs) : leaderEpochs,
     logStartOffset,

@@ -207,7 +207,7 @@ export class FollowedPartition {
       to: log.logEndOffset,
       highWatermark,
     };
-    const safeTo = partition.follower.keepsTail ? log.logEndOffset : highWatermark;
+    const safeTo = partition.follower.safeEnd(highWatermark, log.logEndOffset);
     // Without a common epoch, retention or compaction has made the records obsolete.
     if (
       divergence.epoch !== NO_LEADER_EPOCH &&

@@ -76,6 +76,11 @@ export class FollowerRole {
     return this.#pendingTruncations > 0;
   }
 
+  /** Where the safe records of a log with these offsets end. */
+  safeEnd(highWatermark: Offset, logEndOffset: Offset): Offset {
+    return this.keepsTail ? logEndOffset : offset(Math.min(highWatermark, logEndOffset));
+  }
+
   /** Whether the log, with this end, must keep its safe records even if its leader lacks them. */
   protects(end: MarkedEnd): boolean {
     const isDurable = this.#host.log.config.durability === 'durable';

@@ -8,7 +8,7 @@ import { SharedRound } from './shared-round.ts';
 const FOLLOWERS_MS = 200;
 const CONTROLLER_MS = 1_500;
 /**
- * After a confirmation has failed, others fail at once for this long. Otherwise a request for many
+ * A controller that has not answered is not asked again for this long. Otherwise a request for many
  * partitions would wait for each in turn.
  */
 const REST_MS = 1_000;
@@ -29,6 +29,8 @@ export interface ConfirmationDeps {
 export class Confirmations {
   readonly #deps: ConfirmationDeps;
   readonly #controller = new SharedRound(() => this.#askController());
+  /** Followers with an overdue echo. They would answer a new one even later. */
+  readonly #silent = new Set<NodeId>();
   #restsUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: ConfirmationDeps) {
@@ -37,13 +39,8 @@ export class Confirmations {
 
   /** True if the replica has every record that was safe before this call. Never rejects. */
   async confirm(partition: Partition): Promise<boolean> {
-    const { clock } = this.#deps;
-    if (clock.monotonicMs() < this.#restsUntilMs) return false;
     const epoch = partition.readableEpoch;
-    if (!(await this.#askFollowers(partition)) && !(await this.#controller.join())) {
-      this.#restsUntilMs = clock.monotonicMs() + REST_MS;
-      return false;
-    }
+    if (!(await this.#askFollowers(partition)) && !(await this.#controller.join())) return false;
     // Meanwhile the replica may have heard that its role has ended.
     return epoch !== null && partition.readableEpoch === epoch;
   }
@@ -55,13 +52,25 @@ export class Confirmations {
   async #askFollowers(partition: Partition): Promise<boolean> {
     const { inSync } = partition;
     if (inSync === null || !inSync.hasMinInSync || !inSync.hasOthers) return false;
-    const echoes = () =>
-      Promise.all([...inSync.mayLead].map((node) => this.#deps.echo(node, partition)));
-    return !(await withTimeout(FOLLOWERS_MS, this.#deps.timers, echoes, [false])).includes(false);
+    const pending = new Set(inSync.mayLead);
+    if (pending.values().some((node) => this.#silent.has(node))) return false;
+    const echo = (node: NodeId) =>
+      this.#deps.echo(node, partition).finally(() => {
+        pending.delete(node);
+        this.#silent.delete(node);
+      });
+    const echoes = () => Promise.all([...pending].map(echo));
+    const answers = await withTimeout(FOLLOWERS_MS, this.#deps.timers, echoes, [false]);
+    for (const node of pending) this.#silent.add(node);
+    return !answers.includes(false);
   }
 
-  #askController(): Promise<boolean> {
+  async #askController(): Promise<boolean> {
+    const { clock, timers } = this.#deps;
+    if (clock.monotonicMs() < this.#restsUntilMs) return false;
     const catchUp = (late: AbortSignal) => this.#deps.catchUp(late).then(() => true);
-    return withTimeout(CONTROLLER_MS, this.#deps.timers, catchUp, false).catch(() => false);
+    if (await withTimeout(CONTROLLER_MS, timers, catchUp, false).catch(() => false)) return true;
+    this.#restsUntilMs = clock.monotonicMs() + REST_MS;
+    return false;
   }
 }

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { Confirmations } from '../../../src/replication/confirmations.ts';
 import { ReplicaWorld } from './replica-world.ts';
 
 /** Replica 1 leads and has one safe record. */
@@ -69,6 +70,31 @@ test('requests share a round, and after a failure they fail at once for a while'
   world.controller.isReached = true;
   await world.pass(1_000);
   expect(await read(5)).toBe('OFFSET_OUT_OF_RANGE');
+});
+
+test('a silent follower is waited for once, and fails only the partitions that need it', async () => {
+  const world = await ReplicaWorld.open();
+  const asked = [];
+  const late = Promise.withResolvers();
+  const confirmations = new Confirmations({
+    ...world.replica(1).logs.env,
+    echo: (node) => {
+      asked.push(node);
+      return node === 2 ? Promise.resolve(true) : late.promise;
+    },
+    catchUp: () => Promise.reject(new Error('no controller')),
+  });
+  const confirm = (follower) => {
+    const inSync = { hasMinInSync: true, hasOthers: true, mayLead: new Set([follower]) };
+    return world.scheduler.complete(confirmations.confirm({ inSync, readableEpoch: 1 }));
+  };
+  expect([await confirm(3), await confirm(2)]).toEqual([false, true]);
+  await world.pass(5_000);
+  expect(await confirm(3)).toBe(false);
+  expect(asked).toEqual([3, 2]);
+  late.resolve(true);
+  await world.pass(1);
+  expect(await confirm(3)).toBe(true);
 });
 
 test('a leader that does not know its high watermark says nothing of the end', async () => {

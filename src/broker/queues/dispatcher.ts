@@ -16,6 +16,7 @@ import type {
   KeyBacklog,
 } from '../../rpc/generated/varve/v1/admin.ts';
 import { largestBacklogs } from './key-backlogs.ts';
+import { RENEWAL_MS } from './leader-gate.ts';
 import type { LedTopic } from './led-topics.ts';
 import { Limiter, type Wanted } from './limiter.ts';
 import type { LeadEvents, PartitionLead } from './partition-lead.ts';
@@ -62,6 +63,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   #isDraining = false;
   #isEnded = false;
   readonly #due: Alarm;
+  readonly #renewal: Alarm;
   #checkTimer: Timer | undefined;
   #memoryTimer: Timer | undefined;
 
@@ -70,6 +72,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     this.#deps = { ...deps, logger: deps.logger.child({ queue: queue.name }) };
     this.#leads = new PartitionLeads(this, this.#deps);
     this.#due = new Alarm(deps, () => this.wake(), { firesOnSkip: true });
+    this.#renewal = new Alarm(deps, () => this.#renewConfirmations(deps.nowMs()));
   }
 
   get wantsJobs(): boolean {
@@ -105,6 +108,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     for (const worker of this.#workers) worker.fail(error);
     this.follow(this.queue, []);
     this.#due.cancel();
+    this.#renewal.cancel();
     this.#checkTimer?.cancel();
     this.#memoryTimer?.cancel();
     this.#leads.release();
@@ -145,7 +149,8 @@ export class Dispatcher implements LeadEvents, WorkerHost {
 
   /** See `ErasureGate.recall`. Jobs of any key may run in a partition that is still loading. */
   recall({ topicPartition }: Partition, keyHashes: readonly number[]): readonly number[] {
-    if (this.leadAt(topicPartition)?.isResting) return [];
+    const lead = this.leadAt(topicPartition);
+    if (lead?.isResting) return lead.overlapsPrevious ? keyHashes : [];
     return this.find(topicPartition)?.gate.recall(keyHashes) ?? keyHashes;
   }
 
@@ -326,6 +331,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       if (worker.isClosed) this.#workers.delete(worker);
     }
     if (this.#workers.size > 0) this.#readAhead(nowMs);
+    if (this.wantsJobs) this.#renewConfirmations(nowMs);
     if (this.#isScanning) this.#scan();
     this.#limiter?.update();
   }
@@ -420,6 +426,14 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       dueMs = Math.min(dueMs, ring.readAhead(readers, nowMs, monotonicMs));
     if (dueMs < Number.POSITIVE_INFINITY)
       this.#due.ringBy(monotonicMs + Math.min(dueMs - nowMs, LONGEST_SLEEP_MS));
+  }
+
+  /** Goes on after the last worker, as the next one may stay for one job only. */
+  #renewConfirmations(nowMs: number): void {
+    let isNeeded = false;
+    for (const { partitions } of this.#openRings)
+      for (const partition of partitions) if (partition.renewConfirmation(nowMs)) isNeeded = true;
+    if (isNeeded) this.#renewal.ringBy(this.#deps.clock.monotonicMs() + RENEWAL_MS);
   }
 
   /** Claims, lists and drops need the blocked records, also while no job is handed out. */

@@ -62,7 +62,7 @@ export class ErasureGate {
     this.#owner = owner;
     this.#deps = deps;
     this.#retrier = new QueueRetrier(
-      'its erase markers wait for the redriven jobs',
+      'its erase markers wait for the redriven jobs or the source of a copy',
       deps,
       owner.signal,
     );
@@ -127,8 +127,9 @@ export class ErasureGate {
     if (this.#running.size > 0) this.#running.delete(job);
   }
 
-  /** Voids all checks so far for these keys. Returns those of which workers hold jobs. */
-  recall(keyHashes: readonly number[]): number[] {
+  /** Voids all checks so far for these keys. Returns those of which workers may hold jobs. */
+  recall(keyHashes: readonly number[]): readonly number[] {
+    if (this.#owner.overlapsPrevious()) return keyHashes;
     if (this.#recalled.size > MAX_RECALLED) this.recallAll();
     this.#recalls++;
     for (const keyHash of keyHashes) this.#recalled.set(keyHash, this.#recalls);
@@ -179,7 +180,8 @@ export class ErasureGate {
 
   async #free(markers: readonly (readonly [Job, number])[]): Promise<void> {
     const keyHashes = markers.map(([, keyHash]) => keyHash);
-    const elsewhere = await this.#deps.recallCopies(this.#owner.queue, keyHashes);
+    const { topicId } = this.#partition;
+    const elsewhere = await this.#deps.recallCopies(this.#owner.queue, topicId, keyHashes);
     const running = new Set([...elsewhere, ...this.recall(keyHashes)]);
     for (const [job, keyHash] of markers) {
       if (running.has(keyHash)) continue;

@@ -8,6 +8,7 @@ import type { Partition, Subscription } from '../../replication/partition.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
 import { countHeldBack, countRecords } from '../offsets/count-records.ts';
 import { copiedEndOf } from './copy-gate.ts';
+import { OVERLAP_MS } from './leader-gate.ts';
 import type { Loader } from './load-line.ts';
 import { OldestJob } from './oldest-job.ts';
 import type { CopiedEnd, PartitionOwner, QueueDeps } from './queue-deps.ts';
@@ -56,6 +57,7 @@ export const describeUnloaded = ({ topicPartition }: Partition, obstacle: string
 export class PartitionLead implements Subscription, Loader {
   isEnded = false;
   readonly #start: Start;
+  readonly #beganMs: number;
   readonly #partition: Partition;
   readonly #events: LeadEvents;
   readonly #deps: QueueDeps;
@@ -74,6 +76,7 @@ export class PartitionLead implements Subscription, Loader {
     this.#events = events;
     this.#deps = deps;
     this.#start = this.#currentStart();
+    this.#beganMs = deps.clock.monotonicMs();
     partition.subscribe(this);
     deps.loads.add(this);
   }
@@ -84,6 +87,13 @@ export class PartitionLead implements Subscription, Loader {
 
   get isResting(): boolean {
     return this.isLoaded && this.#open === undefined;
+  }
+
+  /** See `PartitionOwner`. */
+  get overlapsPrevious(): boolean {
+    const ledMs = this.#deps.clock.monotonicMs() - this.#beganMs;
+    const isAlone = this.#deps.replicas.image.brokers.size === 1;
+    return this.#partition.leaderEpoch > 0 && !isAlone && ledMs < OVERLAP_MS;
   }
 
   /** Whether the metadata now say that the queue begins elsewhere. */
@@ -275,6 +285,7 @@ export class PartitionLead implements Subscription, Loader {
         return events.queue;
       },
       copiedEnd: this.#start.copiedEnd,
+      overlapsPrevious: () => this.overlapsPrevious,
       signal: closing.signal,
       wake: () => events.wake(),
       released: () => events.released(),

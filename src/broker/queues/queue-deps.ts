@@ -2,7 +2,7 @@ import type { Semaphore } from '../../env/concurrency.ts';
 import type { Clock, Random, Timers } from '../../env/ports.ts';
 import type { ReadTurns } from '../../log/read/read-turns.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
-import type { NodeId } from '../../model/ids.ts';
+import type { NodeId, TopicId } from '../../model/ids.ts';
 import type { QueueMemory } from '../../queue/queue-memory.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type { QueueStateService } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
@@ -19,6 +19,8 @@ export type CopiedEnd = number | 'copying' | undefined;
 export interface PartitionOwner {
   readonly queue: QueueImage;
   readonly copiedEnd: CopiedEnd;
+  /** Whether the previous leader may still hand out jobs. See `LeaderGate`. */
+  overlapsPrevious(): boolean;
   /** Aborts when the leadership ends. */
   readonly signal: AbortSignal;
   /** The partition may have something new to hand out. */
@@ -50,8 +52,11 @@ export interface QueueDeps {
   /** The wall clock for due times. It leaves out jumps that are soon taken back. */
   nowMs(): number;
   holdsRetention(queue: string, topic: string): boolean;
-  /** Calls `ErasureGate.recall` wherever the queue reads dead letters. Rejects with `ApiError`. */
-  recallCopies(queue: QueueImage, keyHashes: readonly number[]): Promise<number[]>;
+  /**
+   * Calls `ErasureGate.recall` wherever else the queue may read the events of the store `marked`:
+   * in dead letters, and in the store that it was copied from. Rejects with `ApiError`.
+   */
+  recallCopies(queue: QueueImage, marked: TopicId, keyHashes: readonly number[]): Promise<number[]>;
   /** The broker that stores the state of a queue. Rejects with `ApiError`. */
   coordinatorOf(queueId: number): Promise<QueueStateService>;
   /**

@@ -17,6 +17,7 @@ import { DyingJobs } from './dying-jobs.ts';
 import { ErasureGate } from './erasure-gate.ts';
 import { JobReader } from './job-reader.ts';
 import { JobRecords, type Offer } from './job-records.ts';
+import { LeaderGate } from './leader-gate.ts';
 import { OldestJob } from './oldest-job.ts';
 import { PartitionMemory } from './partition-memory.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
@@ -50,6 +51,7 @@ export class QueuePartition {
   readonly #retrier: QueueRetrier;
   readonly #dying: DyingJobs;
   readonly #copyGate: CopyGate;
+  readonly #leaderGate: LeaderGate;
   readonly #oldest: OldestJob;
   readonly #reserved: ReservedJobs;
   readonly #mayWarn: () => boolean;
@@ -84,6 +86,7 @@ export class QueuePartition {
       dropped: this.drop.bind(this),
     };
     this.gate = new ErasureGate(partition, this.jobs, owner, deps);
+    this.#leaderGate = new LeaderGate(partition, owner, deps);
     this.reader = new JobReader(partition, saved, this, owner, events, deps);
     const { jobs, records, gate } = this;
     const source = { ...events, jobs, records, gate };
@@ -162,6 +165,7 @@ export class QueuePartition {
         this.#retrier.obstacle ||
         this.#dying.obstacle ||
         this.reader.obstacle ||
+        this.#leaderGate.obstacle ||
         this.gate.obstacle ||
         this.#copyGate.obstacle,
     };
@@ -188,6 +192,7 @@ export class QueuePartition {
 
   /** The next job that is at hand. Give it back with `acknowledge`, `release` or `lose`. */
   take(maySuspect: boolean): Offer | undefined {
+    if (this.#needsConfirmation && !this.#leaderGate.admits()) return undefined;
     while (this.#mayOffer) {
       const offer = this.reader.take(maySuspect);
       if (offer === undefined) break;
@@ -201,6 +206,17 @@ export class QueuePartition {
       }
     }
     return undefined;
+  }
+
+  /**
+   * Keeps due jobs ready for their turn, which they would miss if the confirmation began only then.
+   * Returns whether to call it again within `RENEWAL_MS`.
+   */
+  renewConfirmation(nowMs: number): boolean {
+    if (!this.#needsConfirmation) return false;
+    if (this.backlog(nowMs) + this.reader.suspectCount === 0) return false;
+    this.#leaderGate.admits();
+    return true;
   }
 
   /** Begins to read records that `take` lacks, if there are any. */
@@ -319,8 +335,15 @@ export class QueuePartition {
 
   get #mayOffer(): boolean {
     if (!this.#copyGate.isOpen) return false;
+    if (this.#leaderGate.obstacle !== '') return false;
     if (this.jobs.dyingCount >= FEW_DYING && this.memory.isCramped()) return false;
     return this.#running + this.#unsaved.length + this.jobs.dyingCount < MAX_ACTIVE;
+  }
+
+  /** Whether it may have a job that an erasure can reach. A new leader reads none at first. */
+  get #needsConfirmation(): boolean {
+    if (!this.gate.applies || !this.#partition.knowsSafeRecords) return false;
+    return this.jobs.size > 0 || this.jobs.nextOffset < this.#partition.log.logEndOffset;
   }
 
   get #isEnded(): boolean {

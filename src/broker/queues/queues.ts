@@ -12,9 +12,10 @@ import {
   QUEUE_STATE_TOPIC,
   type QueueImage,
 } from '../../metadata/queues.ts';
+import { linkOf } from '../../metadata/store-copies.ts';
 import { type Caller, MAX_CLIENT_ID, nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import { type NodeId, partitionName } from '../../model/ids.ts';
+import { type NodeId, partitionName, type TopicId } from '../../model/ids.ts';
 import type { StateBudget } from '../../model/state-budget.ts';
 import { QueueMemory } from '../../queue/queue-memory.ts';
 import type { Partition } from '../../replication/partition.ts';
@@ -128,7 +129,7 @@ export class Queues implements TopicListener {
       nowMs: () => this.nowMs(),
       holdsRetention: (queue, topic) =>
         this.#holders.get(topic)?.some((each) => each.queue.name === queue) === true,
-      recallCopies: (queue, keyHashes) => this.#recallCopies(queue, keyHashes),
+      recallCopies: this.#recallCopies.bind(this),
       appendDeadLetters: (topic, spread, records) => this.#appendAnywhere(topic, spread, records),
     };
   }
@@ -306,12 +307,18 @@ export class Queues implements TopicListener {
     return dispatcher;
   }
 
-  async #recallCopies(queue: QueueImage, keyHashes: readonly number[]): Promise<number[]> {
+  async #recallCopies(
+    queue: QueueImage,
+    marked: TopicId,
+    keyHashes: readonly number[],
+  ): Promise<number[]> {
     const { image } = this.#deps.replicas;
+    const isRead = ({ name }: TopicImage): boolean => queue.topics.includes(name);
+    const source = linkOf(image, image.topics.get(marked), isRead)?.source;
     const running: number[] = [];
     for (const name of jobTopicsOf(queue)) {
       const topic = topicByName(image, name);
-      if (topic === undefined || !hasDeadLetters(topic)) continue;
+      if (topic === undefined || !(topic === source || hasDeadLetters(topic))) continue;
       for (const partition of topic.partitions.keys()) {
         const request = { queue: queue.name, topic: name, partition, keyHashes };
         const response = await this.#peers.atLeader(topic, partition).recallJobs(request);

@@ -35,6 +35,10 @@ interface Fetch {
   end(acquired: ReadonlyMap<Partition, AcquiredRecords>): void;
 }
 
+/** An event that can be erased must not wait for `minBytes`, or it could follow its marker. */
+const hasEnough = ({ count, bytes, limits, offers }: Fetch): boolean =>
+  count > 0 && (bytes >= limits.minBytes || offers.keys().some(({ gate }) => gate.applies));
+
 /**
  * One Kafka share consumer at one broker, as a worker of the queue. It has capacity only while a
  * fetch waits.
@@ -156,7 +160,7 @@ export class ShareSession implements Worker {
     if (fetch === undefined) return;
     if (fetch.isDue || this.freeCapacity === 0 || (isAtLimit && fetch.count > 0))
       this.#respond(fetch);
-    else if (fetch.count > 0 && fetch.bytes >= fetch.limits.minBytes) void this.#gather(fetch);
+    else if (hasEnough(fetch)) void this.#gather(fetch);
   }
 
   /** A queue reads 64 KiB at a time, and Kafka's clients expect all that is there and fits. */

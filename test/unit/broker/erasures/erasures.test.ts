@@ -1,9 +1,12 @@
 import { expect, test, vi } from 'vitest';
 import { Log } from '../../../../src/log/log.ts';
+import { openStore } from '../../../../src/operations/stores/store.ts';
 import { erasureWorld } from './erasure-world.ts';
 
-test('a new leader whose high watermark is below an erase marker lists no erased job', async () => {
-  const { append, erase, admin, cluster, run, pass } = await erasureWorld({}, 3);
+/** Calls `ask` while a new leader's high watermark lies between an event and its erase marker. */
+async function askNewLeader(ask) {
+  const world = await erasureWorld({}, 3);
+  const { append, erase, cluster, run, pass } = world;
   await cluster.move('s', 0, 1);
   await append('a', 'SECRET');
   await erase('a');
@@ -15,11 +18,24 @@ test('a new leader whose high watermark is below an erase marker lists no erased
   });
   try {
     await cluster.move('s', 0, 2);
-    const listed = admin.listJobs('q');
+    const response = ask(world);
     await pass(500);
     lagging.mockRestore();
-    expect((await run(listed)).jobs.map(({ value }) => value)).toEqual([null]);
+    return await run(response);
   } finally {
     lagging.mockRestore();
   }
+}
+
+test('a new leader whose high watermark is below an erase marker lists no erased job', async () => {
+  const { jobs } = await askNewLeader(({ admin }) => admin.listJobs('q'));
+  expect(jobs.map(({ value }) => value)).toEqual([null]);
+});
+
+test('such a leader tells a copy of the store that the event is erased', async () => {
+  const pieces = await askNewLeader(async ({ client }) => {
+    const deps = { client, signal: new AbortController().signal, warn() {} };
+    return await Array.fromAsync((await openStore(deps, 's')).read(0, 0, 2));
+  });
+  expect(pieces.flatMap(({ erasedOffsets }) => erasedOffsets)).toEqual([0]);
 });

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { OVERLAP_MS } from '../../../../src/broker/queues/leader-gate.ts';
 import { IDLE, upTo } from '../../../support/queue-world.ts';
 import { erasureWorld } from '../erasures/erasure-world.ts';
 
@@ -46,6 +47,7 @@ test.each([false, true])(
     const world = await erasureWorld({}, 3);
     await world.cluster.move('s', 0, 2);
     await world.cluster.move('__redrive.q', 0, 3);
+    await world.pass(OVERLAP_MS);
     await world.append('a', 'SECRET');
     if (isRedriven) await world.rejectAll().then(() => world.run(world.admin.redrive('q')));
     const slow = Promise.withResolvers<void>();

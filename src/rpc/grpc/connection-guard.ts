@@ -22,7 +22,7 @@ export class ConnectionGuard {
   readonly #timers: Timers;
   readonly #counts: ConnectionLimits;
   /** A connection without TLS may pass from one server to another. */
-  readonly #counted = new WeakSet<Socket>();
+  readonly #sockets = new Set<Socket>();
 
   constructor(limits: Limits, timers: Timers) {
     this.#limits = limits;
@@ -50,9 +50,13 @@ export class ConnectionGuard {
     server.on('session', (session) => this.#awaitHandshake(session));
   }
 
+  /** Node only half closes the socket of a session, and a frozen peer never closes the other half. */
+  destroyAll(): void {
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
   #connected(socket: Socket): void {
-    if (this.#counted.has(socket)) return;
-    this.#counted.add(socket);
+    if (this.#sockets.has(socket) || socket.destroyed) return;
     const address = socket.remoteAddress ?? '';
     const exceeded = this.#counts.enter(address);
     if (exceeded !== null) {
@@ -63,7 +67,11 @@ export class ConnectionGuard {
       );
       return;
     }
-    socket.once('close', () => this.#counts.left(address));
+    this.#sockets.add(socket);
+    socket.once('close', () => {
+      this.#sockets.delete(socket);
+      this.#counts.left(address);
+    });
   }
 
   /**

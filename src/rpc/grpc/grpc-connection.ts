@@ -36,6 +36,7 @@ import {
 } from '../transport.ts';
 import { withHeaders } from './grpc-headers.ts';
 import {
+  abortConnecting,
   http2StreamOf,
   maxStreamsOf,
   renewAtEachHandshake,
@@ -90,6 +91,7 @@ export class GrpcConnection implements Channel {
   readonly #exposure: RpcStatus | undefined;
   readonly #hasFixedWindow: boolean;
   readonly #thaw: ThawCheck;
+  readonly #connecting = new AbortController();
   #isWatching = false;
   #closed = false;
 
@@ -109,6 +111,7 @@ export class GrpcConnection implements Channel {
         ...(isNumber(parsed) ? { 'grpc.ssl_target_name_override': NO_NAME } : {}),
       },
     );
+    abortConnecting(this.#client, this.#connecting.signal);
     const wallMs = (): number => unskippedMs(env.clock);
     this.#thaw = new ThawCheck(wallMs, env.timers, () => sessionOf(this.#client));
   }
@@ -233,6 +236,7 @@ export class GrpcConnection implements Channel {
     const open = [...this.#open];
     for (const one of open) one.fail(CHANNEL_CLOSED);
     await Promise.all(open.map((one) => one.done));
+    this.#connecting.abort();
     this.#client.close();
   }
 }

@@ -6,6 +6,7 @@ import type {
   ServerHttp2Stream,
   ServerOptions,
 } from 'node:http2';
+import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type {
   ChannelCredentials,
@@ -194,8 +195,15 @@ export function http2StreamOf(
   return innermostCall(duplex)?.http2Stream;
 }
 
+interface SubchannelFields {
+  /** Null until the peer has sent its HTTP/2 settings. */
+  readonly transport?: object | null;
+  readonly connector?: { tcpConnect?(address: NetConnectOpts): Promise<Socket> };
+}
+
 interface ChannelFields {
   readonly internalChannel?: {
+    readonly subchannelPool?: { getOrCreateSubchannel?(...args: unknown[]): SubchannelFields };
     readonly currentPicker?: {
       readonly subchannel?: {
         getRealSubchannel?(): { readonly transport?: { readonly session?: Http2Session } | null };
@@ -209,6 +217,33 @@ export function sessionOf(client: Client): Http2Session | undefined {
   const { internalChannel } = client.getChannel() as ChannelFields;
   const subchannel = internalChannel?.currentPicker?.subchannel?.getRealSubchannel?.();
   return subchannel?.transport?.session;
+}
+
+/**
+ * A closed client of grpc-js still waits for a host that is off or frozen, and its socket keeps the
+ * process alive. This ends such attempts when the signal aborts. The client must have a subchannel
+ * pool of its own, and no proxy.
+ */
+export function abortConnecting(client: Client, signal: AbortSignal): void {
+  const pool = (client.getChannel() as ChannelFields).internalChannel?.subchannelPool;
+  const create = pool?.getOrCreateSubchannel;
+  if (pool === undefined || create === undefined) return;
+  const sockets = new Map<Socket, SubchannelFields>();
+  signal.addEventListener('abort', () => {
+    for (const [socket, { transport }] of sockets) if (transport === null) socket.destroy();
+  });
+  pool.getOrCreateSubchannel = (...args) => {
+    const subchannel = create.apply(pool, args);
+    if (subchannel.connector?.tcpConnect === undefined) return subchannel;
+    subchannel.connector.tcpConnect = async (address) => {
+      signal.throwIfAborted();
+      const socket = connect(address).once('close', () => sockets.delete(socket));
+      sockets.set(socket, subchannel);
+      await new Promise((resolve, reject) => socket.once('connect', resolve).once('error', reject));
+      return socket;
+    };
+    return subchannel;
+  };
 }
 
 /** How many streams the peer of a client takes at a time. Undefined while it is not connected. */

@@ -196,6 +196,7 @@ class GrpcListener implements Listener {
         for (const call of this.#open) call.fail(stopping);
         destroy = this.#timers.after(ABORT_GRACE_MS, () => {
           this.#server.forceShutdown();
+          this.#guard.destroyAll();
           resolve();
         });
       });

@@ -143,3 +143,18 @@ test('who speaks TLS and does not ask for HTTP/2 is told of', async () => {
   socket.destroy();
   expect(told).toEqual(['HTTP/2, 127.0.0.1, the TLS client did not ask for it']);
 });
+
+test('a listener that closes does not wait for a frozen client to hang up', async () => {
+  const { listener } = await guarded({});
+  const port = Number(listener.address.split(':')[1]);
+  const frozen = net.connect({ port, host: '127.0.0.1', allowHalfOpen: true });
+  frozen.on('error', () => {}).write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
+  // An empty SETTINGS frame, which the server acknowledges.
+  frozen.write(Buffer.from('000000040000000000', 'hex'));
+  let received = '';
+  frozen.on('data', (data) => (received += data.toString('hex')));
+  await until(() => received.includes('000000040100000000'));
+  await listener.close(0);
+  await until(() => listener.connectionCount === 0);
+  frozen.destroy();
+});

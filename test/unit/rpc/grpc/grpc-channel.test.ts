@@ -126,6 +126,24 @@ test('a peer that never answers, and one that is not of our kind, are told apart
   ]);
 });
 
+test.each([
+  ['TLS', { ca }],
+  ['HTTP/2', undefined],
+])('closing a channel ends a handshake of %s that hangs', async (_, tls) => {
+  const { transport } = await openGrpc();
+  await using silent = net.createServer().listen(0, '127.0.0.1');
+  await once(silent, 'listening');
+  const { port } = silent.address() as net.AddressInfo;
+  const channel = transport.connect(`127.0.0.1:${port}`, { ...connectOptions, tls });
+  const called = channel.unary('/test.Service/Hang', bytes(1), { timeoutMs: 60_000 }).catch(String);
+  const [socket] = (await once(silent, 'connection')) as [net.Socket];
+  const closed = new Promise((resolve) => socket.on('error', () => {}).on('close', resolve));
+  await once(socket, 'data');
+  await channel.close();
+  await closed;
+  expect(await called).toContain('the channel was closed');
+});
+
 test('a host that takes connections and says nothing fails a call before its time is up', async () => {
   const silent = net.createServer((socket) => socket.on('error', () => {}));
   silent.listen(0, '127.0.0.1');

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect as connectWithTls } from 'node:tls';
 import { expect, test } from 'vitest';
+import { connect } from '../../src/client/main.ts';
 import { startServer } from '../../src/server/main.ts';
 import { silentLogger as logger } from '../../src/telemetry/logger.ts';
 import { issue } from '../support/certificates.ts';
@@ -88,6 +89,29 @@ test('after a new key in one step, health names the handshakes, and advises no s
   expect(found.filter(({ nextStep }) => /\bstart\b/.test(nextStep))).toEqual([]);
   for (const id of [1, 2]) await cluster.reload(id, 'other');
   await expect.poll(problems, { timeout: 60_000 }).toEqual([]);
+});
+
+test('health names a node that alone refuses its peers, whichever node is asked', async () => {
+  await using cluster = await prepare();
+  await cluster.start(...IDS);
+  const rotate = () =>
+    cluster.shell(example('src/manual/operating/certificates.md', 'Replace a CA'));
+  rotate();
+  for (const id of IDS) await cluster.reload(id);
+  rotate();
+  rotate();
+  // Its peers accept its certificate, so only its own handshakes tell what is wrong.
+  await cluster.reload(1);
+  for (const id of [2, 1]) {
+    const problems = async () => {
+      await using client = await connect({ brokers: [cluster.node(id).address], logger });
+      return (await client.admin().checkHealth()).problems;
+    };
+    await expect
+      .poll(async () => (await problems()).map(({ kind }) => kind), { timeout: 30_000 })
+      .toEqual(['handshake-failed', 'broker-down']);
+    expect((await problems()).filter(({ nextStep }) => /\bstart\b/.test(nextStep))).toEqual([]);
+  }
 });
 
 test('a node that removes a CA stops following the leaders that have certificates from it', async () => {

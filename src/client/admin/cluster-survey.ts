@@ -32,6 +32,10 @@ export async function surveyCluster(
       }
       versions.set(nodeId, found.serverVersion);
       if (found.metadataVersions !== undefined) told.push(found.metadataVersions);
+      if (known.controllerId >= 0) return;
+      // The broker that was asked may be the only one that is cut off.
+      const other = await channels.callNode(nodeId, adminMethods.describeCluster, {}, limits);
+      if (other.controllerId >= 0) channels.health.prefer(nodeId);
     } catch (error) {
       if (!VarveError.is(error) || signal?.aborted) throw error;
       // A refusal is a response.

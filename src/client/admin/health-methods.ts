@@ -4,12 +4,17 @@ import { adminMethods } from '../../rpc/api/services.ts';
 import type { Admin } from '../api/admin.ts';
 import type { Broker } from '../api/admin-cluster.ts';
 import type { BrokerReports, HealthMethods } from '../api/admin-health.ts';
+import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import { errorText } from '../error-text.ts';
 import { VarveError } from '../errors.ts';
 import { gatherFacts, seesWholeCluster } from '../health/facts.ts';
 import { findProblems } from '../health/verdict.ts';
 import type { AdminCalls } from './admin-calls.ts';
 import { BRIEFLY } from './briefly.ts';
+
+/** Most fenced brokers are down, and each check would wait so long for a machine that is off. */
+const FENCED_TIMEOUT_MS = 1_000;
+const NO_REPORTS: BrokerReports = { problems: [], waiting: [] };
 
 export function healthMethods(calls: AdminCalls, admin: Admin): HealthMethods {
   return {
@@ -23,9 +28,10 @@ export function healthMethods(calls: AdminCalls, admin: Admin): HealthMethods {
     },
 
     async listBrokerProblems(options = {}) {
-      calls.check('listBrokerProblems', options);
+      calls.check('listBrokerProblems', options, 'withFenced');
       const { channels } = calls;
-      const { brokers } = await admin.describeCluster(options);
+      const { withFenced, ...call } = options;
+      const { clusterId, brokers, fencedBrokers } = await admin.describeCluster(call);
       channels.learn(brokers);
       const ask = async ({ nodeId }: Broker): Promise<BrokerReports> => {
         try {
@@ -39,7 +45,7 @@ export function healthMethods(calls: AdminCalls, admin: Admin): HealthMethods {
           return report as BrokerReports;
         } catch (error) {
           if (!VarveError.is(error) || options.signal?.aborted) throw error;
-          if (error.code === 'UNSUPPORTED_VERSION') return { problems: [], waiting: [] };
+          if (error.code === 'UNSUPPORTED_VERSION') return NO_REPORTS;
           const missed = problem('not-checked', {
             cause: `the disk and the replicas of node ${nodeId} were not checked: ${errorText(error)}`,
             nextStep: 'check again, and read the log of that node',
@@ -48,11 +54,34 @@ export function healthMethods(calls: AdminCalls, admin: Admin): HealthMethods {
           return { problems: [missed], waiting: [] };
         }
       };
-      const reports = await Promise.all(brokers.map(ask));
+      const fenced = withFenced ? fencedBrokers : [];
+      const reports = await Promise.all([
+        ...brokers.map(ask),
+        ...fenced.map((broker) => askFenced(channels, broker, clusterId, options.signal)),
+      ]);
       return {
         problems: reports.flatMap(({ problems }) => problems),
         waiting: reports.flatMap(({ waiting }) => waiting),
       };
     },
   };
+}
+
+/**
+ * A node that refuses its peers' certificates is fenced, and only it knows why. Its other problems
+ * rest on stale metadata.
+ */
+async function askFenced(
+  channels: BrokerChannels,
+  broker: Broker,
+  clusterId: string,
+  signal: AbortSignal | undefined,
+): Promise<BrokerReports> {
+  const limits = { timeoutMs: FENCED_TIMEOUT_MS, signal };
+  const found = await channels.callFenced(broker, adminMethods.getCapabilities, {}, limits);
+  // Another node may have taken its address.
+  if (found?.clusterId !== clusterId || found.nodeId !== broker.nodeId) return NO_REPORTS;
+  const report = await channels.callFenced(broker, adminMethods.listBrokerProblems, {}, limits);
+  const { problems } = (report ?? NO_REPORTS) as BrokerReports;
+  return { problems: problems.filter(({ kind }) => kind === 'handshake-failed'), waiting: [] };
 }

@@ -200,6 +200,23 @@ export class BrokerChannels {
     }
   }
 
+  /** Calls a fenced broker once, as it may still run. Undefined if it does not respond. */
+  async callFenced<Request, Response>(
+    broker: Broker,
+    method: Method<Request, Response>,
+    request: Request,
+    options: AttemptOptions,
+  ): Promise<Response | undefined> {
+    const channel = this.#closed ? undefined : this.#routes.toFenced(broker);
+    try {
+      return channel && (await callOnce(channel, method, request, options));
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      if (error instanceof RpcError) return undefined;
+      throw error;
+    }
+  }
+
   /**
    * Tries each bootstrap broker once and returns the first response, so that a client's first call
    * fails fast on wrong addresses. The next broker is tried when one fails or is slow, as it may

@@ -62,6 +62,11 @@ export class BrokerHealth {
     this.#report(address, true);
   }
 
+  /** Makes a broker the first that the next call asks. */
+  prefer(nodeId: number): void {
+    this.responded(this.#addressOf(nodeId));
+  }
+
   /** For a call that has failed everywhere, which says nothing about any one broker. */
   forgetFailures(): void {
     for (const record of this.#records.values()) {

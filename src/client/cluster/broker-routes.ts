@@ -79,10 +79,8 @@ export class BrokerRoutes {
   }
 
   learn(brokers: readonly Broker[]): void {
-    const { host, loadBalanced, bootstrap } = this.#settings;
-    const addresses = brokers.map(
-      (broker) => host?.addressOf(broker.nodeId) ?? formatAddress(broker),
-    );
+    const { loadBalanced, bootstrap } = this.#settings;
+    const addresses = brokers.map((broker) => this.#addressOf(broker));
     this.#routes.clear();
     for (const [at, { nodeId }] of brokers.entries()) {
       const address = addresses[at]!;
@@ -116,9 +114,18 @@ export class BrokerRoutes {
     return channel instanceof BalancedChannel ? channel.unchecked : this.#connectionAt(name);
   }
 
+  /** A fenced broker has no route. Undefined if only the bootstrap addresses may be used. */
+  toFenced(broker: Broker): Channel | undefined {
+    return this.#settings.loadBalanced ? undefined : this.#connectionAt(this.#addressOf(broker));
+  }
+
   async close(): Promise<void> {
     const all = [...this.#byAddress.values(), ...this.#byRoute.values()];
     await Promise.all(all.map((channel) => channel.close()));
+  }
+
+  #addressOf(broker: Broker): string {
+    return this.#settings.host?.addressOf(broker.nodeId) ?? formatAddress(broker);
   }
 
   #open({ nodeId, name, shared }: Route): Channel {

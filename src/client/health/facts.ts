@@ -76,7 +76,7 @@ export async function gatherFacts(
   // would not be asked for its problems.
   const survey = await admin.surveyCluster(options);
   const [{ problems: reported, waiting }, tiers] = await Promise.all([
-    admin.listBrokerProblems(options),
+    admin.listBrokerProblems({ ...options, withFenced: true }),
     admin.describeTiers(options).catch(miss('tiered topics')),
   ]);
   const topics = await topicFacts(admin, survey, indexWaits(waiting), options);

@@ -28,11 +28,12 @@ export function findProblems(facts: HealthFacts): Problem[] {
     .sort((a, b) => rank(a) - rank(b));
 }
 
+const cutOffIdsOf = (reported: readonly Problem[]): number[] =>
+  reported.flatMap(({ kind, nodeIds }) => (kind === 'handshake-failed' ? nodeIds : []));
+
 /** It does not help to start a node that runs, and whose certificates cut it off. */
 function unlessCutOff(found: Problem, { reported }: HealthFacts): Problem {
-  const cutOff = reported.flatMap(({ kind, nodeIds }) =>
-    kind === 'handshake-failed' ? nodeIds : [],
-  );
+  const cutOff = cutOffIdsOf(reported);
   const advisesStart = /(^|; )start (it|nodes?|a majority)\b/.test(found.nextStep);
   return advisesStart && cutOff.length > 0 && found.nodeIds.every((id) => cutOff.includes(id))
     ? { ...found, nextStep: 'the nodes run; first mend the TLS handshakes between them' }
@@ -75,7 +76,7 @@ function* ofBrokers({ survey, reported }: HealthFacts): Iterable<Problem> {
 function* ofPartitions({ ailing, reported }: HealthFacts): Iterable<Problem> {
   const sickIds = reported.flatMap(sickIdsOf);
   for (const [ailment, alike] of Map.groupBy(ailing, ({ problems }) => problems[0]!))
-    yield ofAilment(ailment, alike, sickIds);
+    yield ofAilment(ailment, alike, sickIds, cutOffIdsOf(reported));
 }
 
 /** @param sickIds nodes that another problem names. They may not catch up by themselves */
@@ -83,19 +84,24 @@ function ofAilment(
   ailment: Ailment,
   alike: readonly AilingPartition[],
   sickIds: readonly number[],
+  cutOffIds: readonly number[],
 ): Problem {
   const idsOf = (pick: (each: AilingPartition) => readonly number[]): number[] =>
     [...new Set(alike.flatMap(pick))].sort((a, b) => a - b);
   const partitions = alike.map(partitionName);
   const names = nameList(partitions);
   const down = idsOf(({ offlineIds }) => offlineIds);
-  const start = down.length === 0 ? [] : [`start ${nodesText(down)}`];
+  const start = Array.from(
+    Map.groupBy(down, (id) => (cutOffIds.includes(id) ? 'mend the TLS handshakes of' : 'start')),
+    ([step, ids]) => `${step} ${nodesText(ids)}`,
+  );
   if (ailment === 'offline') {
     const place = partitionArguments(partitions);
     const giveUp = `if no replica with all records can return, "varve partition elect ${place} --unclean" goes on with fewer records, and "varve partition recreate ${place}" with none`;
+    const allRun = down.length > 0 && down.every((id) => cutOffIds.includes(id));
     return problem('partition-offline', {
       cause: `no leader for ${names}`,
-      nextStep: [...start, giveUp].join('; '),
+      nextStep: (allRun ? start : [...start, giveUp]).join('; '),
       nodeIds: down,
       partitions,
     });

@@ -1,0 +1,63 @@
+import { expect, test } from 'vitest';
+import { problem } from '../../../../src/model/problems.ts';
+import { adminMethods } from '../../../../src/rpc/api/services.ts';
+import { clientWorld } from '../../../support/client-world.ts';
+import { hostOf } from '../../../support/server-cluster.ts';
+
+const { getCapabilities, listBrokerProblems } = adminMethods;
+const failed = problem('handshake-failed', { cause: 'c', nextStep: 'n', nodeIds: [2, 1] });
+
+test.each([
+  ['the fenced broker', true, {}, [failed]],
+  ['a fenced broker that is not asked', false, {}, []],
+  ['a node of another cluster at its address', true, { clusterId: 'other' }, []],
+  ['another node at its address', true, { nodeId: 3 }, []],
+])('failed handshakes of %s', async (_, withFenced, identity, expected) => {
+  const { cluster, client, wire, pass, run } = await clientWorld({ nodes: 2 });
+  cluster.servers.wires.cut(hostOf(1), hostOf(2));
+  await pass(3_000);
+  let asked = 0;
+  wire.onCall = (_, nodeId) => {
+    asked = nodeId;
+  };
+  wire.aroundCall = async (method, send) => {
+    if (asked !== 2) return send();
+    if (method === 'ListBrokerProblems')
+      return listBrokerProblems.response.encode({ problems: [failed], waiting: [] });
+    const found = getCapabilities.response.decode(await send());
+    return getCapabilities.response.encode({ ...found, ...identity });
+  };
+  const { problems } = await run(client.admin().listBrokerProblems({ withFenced }));
+  expect(problems.filter(({ kind }) => kind === failed.kind)).toEqual(expected);
+});
+
+test('health advises starting only the nodes that do not run', async () => {
+  const { cluster, client, wire, pass, run } = await clientWorld({ nodes: 3 });
+  await run(client.admin().createTopic({ name: 't', replicationFactor: 3 }));
+  await cluster.killNode(3);
+  cluster.servers.wires.cut(hostOf(1), hostOf(2));
+  await pass(3_000);
+  wire.aroundCall = async (method, send) =>
+    method === 'ListBrokerProblems'
+      ? listBrokerProblems.response.encode({ problems: [failed], waiting: [] })
+      : send();
+  const { problems } = await run(client.admin().checkHealth());
+  expect(problems.find(({ kind }) => kind === 'below-minimum')?.nextStep).toBe(
+    'mend the TLS handshakes of node 2; start node 3; stop no other node',
+  );
+});
+
+test('health advises no loss of records while the replicas of a partition run', async () => {
+  const { cluster, client, wire, pass, run } = await clientWorld({ nodes: 2 });
+  await cluster.addTopic('t', 2);
+  cluster.servers.wires.cut(hostOf(1), hostOf(2));
+  await pass(3_000);
+  wire.aroundCall = async (method, send) =>
+    method === 'ListBrokerProblems'
+      ? listBrokerProblems.response.encode({ problems: [failed], waiting: [] })
+      : send();
+  const { problems } = await run(client.admin().checkHealth());
+  expect(problems.find(({ kind }) => kind === 'partition-offline')?.nextStep).toBe(
+    'mend the TLS handshakes of node 2',
+  );
+});

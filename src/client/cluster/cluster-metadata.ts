@@ -34,6 +34,8 @@ export interface LoadOptions {
   readonly signal?: AbortSignal | undefined;
   /** A partition that the topic should have. If it is missing, `load` waits a few seconds. */
   readonly partition?: number;
+  /** The id that the topic should have. If it has another, `load` waits as for a partition. */
+  readonly topicId?: string;
 }
 
 export interface ClusterMetadataSettings {
@@ -137,7 +139,7 @@ export class ClusterMetadata {
    * topic stays unknown for a few seconds, and at once on an error that is not retriable.
    */
   async load(name: string, options: LoadOptions): Promise<TopicMetadata> {
-    const { signal, partition = 0 } = options;
+    const { signal, partition = 0, topicId } = options;
     for (const retry = new Retry(this.#env, options); ; await retry.pause()) {
       signal?.throwIfAborted();
       if (this.#closed) throw closedError('client');
@@ -145,11 +147,12 @@ export class ClusterMetadata {
       const isLate = retry.waitedMs >= options.timeoutMs;
       const error = this.#errors.get(name);
       const known = error === undefined ? this.#topics.get(name) : undefined;
-      const isWhole = known !== undefined && partition < known.partitions.length;
+      const isWhole = known !== undefined && hasPartition(known, partition, topicId);
       const isFinal = retry.staysUnknown(known === undefined ? isUnknownTopic(error) : !isWhole);
       if (known !== undefined && (isWhole || isLate || isFinal)) return known;
       if (error !== undefined && (isFinal || !error.retriable)) throw error;
       if (isLate) throw error ?? notLearned(name, options.timeoutMs);
+      if (known !== undefined) this.rotateBroker();
     }
   }
 
@@ -317,3 +320,9 @@ function notLearned(name: string, timeoutMs: number): VarveError {
     { retriable: true },
   );
 }
+
+export const hasPartition = (
+  topic: TopicMetadata,
+  partition: number,
+  topicId: string = topic.topicId,
+): boolean => topic.topicId === topicId && partition < topic.partitions.length;

@@ -16,7 +16,7 @@ import { type ConsumerSettings, consumerSettings, startPosition } from './consum
 import { BatchPuller, type BatchSource, RecordPuller } from './consumer-pullers.ts';
 import { DecodeRetries } from './decode-retries.ts';
 import { Fetcher, type FetcherDeps } from './fetcher.ts';
-import type { LookupPosition } from './offset-lookup.ts';
+import type { LookupPartition, LookupPosition } from './offset-lookup.ts';
 import { PartitionReader, ReaderTable, type ReadRange } from './partition-reader.ts';
 import { PullIterator } from './pull-iterator.ts';
 import { RecordDecoder } from './record-decoder.ts';
@@ -64,7 +64,6 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   /** Partitions that had no leader at the start, and where they are to begin. */
   #late: readonly PartitionReader[] = [];
   #lateFrom: LookupPosition = 'earliest';
-  #topicIds: ReadonlyMap<string, string> = new Map();
   #isIterating = false;
   #isStopped = false;
   #closed = false;
@@ -282,15 +281,13 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     const partitions = topics.flatMap((topic) =>
       chosenPartitions(topic, subscription.get(topic.name)),
     );
-    const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]));
-    this.#topicIds = ids;
     let ranges = await this.#findRanges(partitions, from, Math.min(timeoutMs, MAX_WAIT_MS));
     if (!ranges.some((range) => range !== undefined)) {
       // Without any partition the loop fails, and says why.
       await this.#expectLeaders(partitions, timeoutMs);
       ranges = await this.#findRanges(partitions, from, timeoutMs);
     }
-    const readers = partitions.map((one, at) => this.#add(one, ids.get(one.topic)!, ranges[at]));
+    const readers = partitions.map((one, at) => this.#add(one, ranges[at]));
     this.#late = readers.filter(({ isPlaced }) => !isPlaced);
     // Records that are written meanwhile are not to be missed.
     this.#lateFrom = pinned(from, startMs);
@@ -300,13 +297,13 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
    * Where partitions are to be read; undefined for those whose leaders have not answered in time.
    */
   async #findRanges(
-    partitions: readonly TopicPartition[],
+    partitions: readonly LookupPartition[],
     from: LookupPosition,
     timeoutMs: number,
   ): Promise<(ReadRange | undefined)[]> {
     const { untilEnd, readCommitted } = this.#settings;
     const { offsets } = this.#deps;
-    const options = { readCommitted, timeoutMs, signal: this.#signal, topicIds: this.#topicIds };
+    const options = { readCommitted, timeoutMs, signal: this.#signal };
     // The end is fetched first, so records written between the two calls lie beyond it.
     const ends = untilEnd
       ? await offsets.findSome(partitions, 'latest', options)
@@ -330,7 +327,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   }
 
   /** Fails, with the reason, if any of these partitions has no leader that answers in time. */
-  async #expectLeaders(partitions: readonly TopicPartition[], timeoutMs: number): Promise<void> {
+  async #expectLeaders(partitions: readonly LookupPartition[], timeoutMs: number): Promise<void> {
     const { readCommitted } = this.#settings;
     const options = { readCommitted, timeoutMs, signal: this.#signal };
     await this.#deps.offsets.find(partitions, 'latest', options);
@@ -374,14 +371,14 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       for (const partition of topic?.partitions.keys() ?? []) {
         if (this.#readers.get(name, partition) !== undefined) continue;
         const range = { position: 0, endOffset: Number.POSITIVE_INFINITY };
-        this.#add({ topic: name, partition }, topic!.topicId, range);
+        this.#add({ topic: name, partition, topicId: topic!.topicId }, range);
       }
     }
     this.#fetcher?.wake();
   }
 
-  #add(place: TopicPartition, topicId: string, range: ReadRange | undefined): PartitionReader {
-    const reader = new PartitionReader(place, topicId, range);
+  #add(place: Required<LookupPartition>, range: ReadRange | undefined): PartitionReader {
+    const reader = new PartitionReader(place, place.topicId, range);
     reader.isPaused = this.#paused.has(partitionName(place));
     this.#readers.add(reader);
     return reader;
@@ -403,13 +400,17 @@ function pinned(from: LookupPosition, timestampMs: number): LookupPosition {
 function chosenPartitions(
   topic: TopicMetadata,
   chosen: readonly number[] | undefined,
-): TopicPartition[] {
-  const { name, partitions } = topic;
+): Required<LookupPartition>[] {
+  const { name, topicId, partitions } = topic;
   const wrong = chosen?.find((partition) => partition >= partitions.length);
   if (wrong !== undefined) {
     throw argumentError(`topic ${name} has partitions 0 to ${partitions.length - 1}, not ${wrong}`);
   }
-  return [...(chosen ?? partitions.keys())].map((partition) => ({ topic: name, partition }));
+  return [...(chosen ?? partitions.keys())].map((partition) => ({
+    topic: name,
+    partition,
+    topicId,
+  }));
 }
 
 export const positionOf = ({ offset, timestampMs }: SeekTarget): StartPosition =>

@@ -12,8 +12,11 @@ export interface OffsetLookupOptions {
   readonly readCommitted: boolean;
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
-  /** By name. The look-up fails rather than give the offsets of another topic of that name. */
-  readonly topicIds?: ReadonlyMap<string, string>;
+}
+
+export interface LookupPartition extends TopicPartition {
+  /** The look-up fails rather than give the offsets of another topic of that name. */
+  readonly topicId?: string;
 }
 
 /** With `last`, a `timestampMs` counts back from that time instead of from the end. */
@@ -36,7 +39,7 @@ export class OffsetLookup {
 
   /** The offsets at which to begin, in the order of the partitions. */
   async find(
-    partitions: readonly TopicPartition[],
+    partitions: readonly LookupPartition[],
     from: StartPosition,
     options: OffsetLookupOptions,
   ): Promise<number[]> {
@@ -45,7 +48,7 @@ export class OffsetLookup {
 
   /** Looks up offsets. Gives undefined for partitions whose leaders have not responded in time. */
   findSome(
-    partitions: readonly TopicPartition[],
+    partitions: readonly LookupPartition[],
     from: LookupPosition,
     options: OffsetLookupOptions,
   ): Promise<(number | undefined)[]> {
@@ -54,7 +57,7 @@ export class OffsetLookup {
 
   /** The offsets `count` before `ends`, or the first ones; undefined where either is not known. */
   async countBack(
-    partitions: readonly TopicPartition[],
+    partitions: readonly LookupPartition[],
     ends: readonly (number | undefined)[],
     count: number,
     options: OffsetLookupOptions,
@@ -69,7 +72,7 @@ export class OffsetLookup {
   }
 
   async #find(
-    partitions: readonly TopicPartition[],
+    partitions: readonly LookupPartition[],
     from: LookupPosition,
     options: OffsetLookupOptions,
     someAreEnough: boolean,
@@ -95,9 +98,9 @@ export class OffsetLookup {
   }
 
   async #ask(
-    partitions: readonly TopicPartition[],
+    partitions: readonly LookupPartition[],
     spec: Omit<OffsetQuery, 'topic' | 'partition' | 'topicId'>,
-    { timeoutMs, signal, readCommitted, topicIds }: OffsetLookupOptions,
+    { timeoutMs, signal, readCommitted }: OffsetLookupOptions,
     someAreEnough: boolean,
   ): Promise<(number | undefined)[]> {
     const markers = new MarkerWait();
@@ -107,11 +110,11 @@ export class OffsetLookup {
       partitions,
       (some) => ({
         // A broker that lags behind may still lead an older topic of the same name.
-        partitions: some.map(({ topic, partition }) => ({
+        partitions: some.map(({ topic, partition, topicId }) => ({
           topic,
           partition,
           ...spec,
-          topicId: this.#idOf(topic, topicIds?.get(topic)),
+          topicId: this.#idOf(topic, topicId),
         })),
         readCommitted,
       }),

@@ -88,13 +88,15 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     const held = [...state.held.all];
     // Taken together, as `run` goes on during the calls.
     const read = held.map(({ position, waitingCount }) => ({ position, waitingCount }));
+    // Without ids, so that a topic that was just created again does not fail the others.
+    const places = held.map(placeOf);
     const [firsts, ends, counts] = await Promise.all([
-      start.find(held, 'earliest'),
-      start.find(held, 'latest'),
+      start.find(places, 'earliest'),
+      start.find(places, 'latest'),
       start.countRecords(held),
     ]);
-    return held.map((each, at) => ({
-      ...placeOf(each),
+    return places.map((place, at) => ({
+      ...place,
       lag:
         read[at]!.waitingCount +
         (counts[at] ?? Math.max(0, ends[at]! - Math.max(firsts[at]!, read[at]!.position))),

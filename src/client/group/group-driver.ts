@@ -82,7 +82,7 @@ export class GroupDriver {
     const { isManual, fetching } = this.settings;
     this.state = new MemberState({ isManual, dropFetched: (held) => this.fetcher.stop(held) });
     const { held } = this.state;
-    this.fetcher = new Fetcher(fetching, env, deps, held);
+    this.fetcher = new Fetcher(fetching, env, { ...deps, isAssigned: true }, held);
     this.start = new GroupStart(this.settings, options.topics, env, deps);
     this.commits = new GroupCommits(
       () => held.all,
@@ -267,6 +267,8 @@ export class GroupDriver {
 
   async #acquire(partitions: readonly AssignedPartition[]): Promise<void> {
     const starts = await this.start.startsOf(partitions);
+    // The state repeats the step, with the newest assignment.
+    if (starts === undefined) return;
     // The state leaves out what the member has lost meanwhile.
     const held = this.state.hold(partitions, starts);
     if (await this.#call(this.#options.onAssigned, held, true)) this.state.start(held);

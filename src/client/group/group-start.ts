@@ -5,8 +5,9 @@ import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
 import type { Admin } from '../api/admin.ts';
 import type { StartPosition } from '../api/consumer.ts';
 import type { ClientEnv } from '../client-env.ts';
-import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
+import { hasPartition, isUnknownTopic, type TopicMetadata } from '../cluster/cluster-metadata.ts';
 import type { ConsumerDeps } from '../consumer/consumer.ts';
+import type { LookupPartition } from '../consumer/offset-lookup.ts';
 import { VarveError } from '../errors.ts';
 import type { GroupSettings } from './group-options.ts';
 import { matcherOf, mayMatchMore, missedBy } from './topic-pattern.ts';
@@ -56,12 +57,23 @@ export class GroupStart {
     if (this.#isPrepared) return;
     // A name that no topic has would leave the loop waiting for ever.
     await this.#load(this.#settings.session.topics);
-    if (this.#settings.fetching.from === 'latest') await this.#placeAtEnd();
+    try {
+      if (this.#settings.fetching.from === 'latest') await this.#placeAtEnd();
+    } catch (error) {
+      if (!VarveError.is(error)) throw error;
+      const isGone = types.isRegExp(this.#topics) && isUnknownTopic(error);
+      if (!isGone && error.code !== 'INCONSISTENT_TOPIC_ID') throw error;
+      // The topics have changed meanwhile.
+      return await this.prepare();
+    }
     this.#isPrepared = true;
   }
 
-  /** Where to begin in each partition, if the group has no offset for it. */
-  async startsOf(partitions: readonly AssignedPartition[]): Promise<number[]> {
+  /**
+   * Where to begin in each partition, if the group has no offset for it. Undefined if a topic was
+   * created again, and either the assignment or the client's metadata still has the old one.
+   */
+  async startsOf(partitions: readonly AssignedPartition[]): Promise<number[] | undefined> {
     const { metadata } = this.#deps;
     for (const topic of new Set(partitions.flatMap((one) => (one.repeatsSource ? one.topic : []))))
       this.#deps.logger.warn(
@@ -70,19 +82,25 @@ export class GroupStart {
       );
     const unknown = partitions.filter(({ topic, topicId, partition }) => {
       const known = metadata.topic(topic);
-      return known?.topicId !== topicId || partition >= known.partitions.length;
+      return known === undefined || !hasPartition(known, partition, topicId);
     });
-    await this.#load(unknown.map(({ topic }) => topic));
+    const ids = new Map(unknown.map(({ topic, topicId }) => [topic, topicId]));
+    await Promise.all(
+      [...ids].map(([topic, topicId]) => metadata.load(topic, { ...this.#limits, topicId })),
+    );
+    if (partitions.some(({ topic, topicId }) => metadata.topic(topic)?.topicId !== topicId))
+      return undefined;
     const known = partitions.map(({ committedOffset, topicId, partition }) =>
       committedOffset < 0 ? this.#ends.get(`${topicId}/${partition}`) : committedOffset,
     );
     const unread = partitions.filter((_, at) => known[at] === undefined);
-    const firsts = (await this.find(unread, 'earliest', this.#closed.signal)).values();
-    return known.map((offset) => offset ?? firsts.next().value!);
+    const finding = this.find(unread, 'earliest', this.#closed.signal);
+    const firsts = (await finding.catch(unless('INCONSISTENT_TOPIC_ID')))?.values();
+    return firsts && known.map((offset) => offset ?? firsts.next().value!);
   }
 
   async find(
-    partitions: readonly TopicPartition[],
+    partitions: readonly LookupPartition[],
     at: StartPosition,
     signal?: AbortSignal,
   ): Promise<number[]> {
@@ -112,7 +130,7 @@ export class GroupStart {
   }
 
   /** The end of a partition, also beyond an open transaction. */
-  async endOfLog(partition: TopicPartition): Promise<number> {
+  async endOfLog(partition: LookupPartition): Promise<number> {
     const options = { readCommitted: false, timeoutMs: this.#settings.fetching.requestTimeoutMs };
     return (await this.#deps.offsets.find([partition], 'latest', options))[0]!;
   }

@@ -72,14 +72,17 @@ test('a partition that a topic made anew lacks fails the loop like its others', 
   expect(world.elapsedMs()).toBeLessThan(5000);
 });
 
-test('a seek to an offset by time in a partition that is gone fails in seconds', async () => {
-  const world = await clientWorld();
-  await filled(world, 2);
-  const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest' });
-  await world.run(consumer[Symbol.asyncIterator]().next());
-  await world.cluster.addTopic('orders', 1);
-  const startMs = world.elapsedMs();
-  const seeking = consumer.seek({ topic: 'orders', partition: 1, timestampMs: 0 });
-  expect((await world.failure(seeking)).code).toBe('UNKNOWN_TOPIC_OR_PARTITION');
-  expect(world.elapsedMs() - startMs).toBeLessThan(5000);
-});
+test.each([0, 1])(
+  'a seek by time in partition %i of a recreated topic fails',
+  async (partition) => {
+    const world = await clientWorld();
+    await filled(world, 2);
+    const consumer = world.client.consumer({ topics: ['orders'], from: 'earliest' });
+    await world.run(consumer[Symbol.asyncIterator]().next());
+    await world.cluster.addTopic('orders', 1);
+    const startMs = world.elapsedMs();
+    const seeking = consumer.seek({ topic: 'orders', partition, timestampMs: 0 });
+    expect((await world.failure(seeking)).code).toBe('INCONSISTENT_TOPIC_ID');
+    expect(world.elapsedMs() - startMs).toBeLessThan(5000);
+  },
+);

@@ -67,10 +67,10 @@ test('a reader gets no offsets of a namesake of its topic', async () => {
   const { cluster, lookup, metadata, run } = await setUp();
   const { topicId } = await cluster.addTopic('orders', 2);
   await run(metadata.load('orders', { timeoutMs: 2000 }));
-  const pinned = { ...options, topicIds: new Map([['orders', topicId]]) };
-  expect(await run(lookup.findSome(both, 'latest', pinned))).toEqual([0, 0]);
+  const pinned = both.map((place) => ({ ...place, topicId }));
+  expect(await run(lookup.findSome(pinned, 'latest', options))).toEqual([0, 0]);
   await cluster.addTopic('orders', 2);
-  await expect(run(lookup.findSome(both, 'latest', pinned))).rejects.toThrow('made anew');
+  await expect(run(lookup.findSome(pinned, 'latest', options))).rejects.toThrow('made anew');
 });
 
 test('when the time is up the error names the partition', async () => {

@@ -9,6 +9,7 @@ import { CHECKPOINT_FILE } from '../../../src/log/format/file-names.ts';
 import { readBatches } from '../../../src/log/recovery/inspect.ts';
 import { hasReservedPrefix } from '../../../src/metadata/image.ts';
 import { partitionName } from '../../../src/model/ids.ts';
+import { snapshotTableOf } from '../../../src/model/snapshot-table.ts';
 import { BatchView } from '../../../src/records/batch-view.ts';
 import { RecordCursor } from '../../../src/records/record-cursor.ts';
 import { DATA_DIR, type ServerCluster } from '../../support/server-cluster.ts';
@@ -102,12 +103,14 @@ const textOf = (bytes: Uint8Array | null): string | null => bytes && Buffer.from
 
 /**
  * What lies before the start of one of them may be gone there, or not yet. And brokers themselves
- * go on to write to internal topics when the first nodes have stopped.
+ * go on to write to internal topics, and to empty the snapshots of erased keys, when the first
+ * nodes have stopped.
  *
  * @param one of the node that stopped first
  */
 function difference(one: Copy, other: Copy): string | undefined {
-  const mayGrow = hasReservedPrefix(one.mark.topicPartition.topic);
+  const { topic } = one.mark.topicPartition;
+  const mayGrow = hasReservedPrefix(topic) || topic.endsWith(snapshotTableOf(''));
   // A leader that stops may keep a write of its own that its successor never got.
   const [a, b] = [mayGrow ? one.mark.highWatermark : one.mark.endOffset, other.mark.endOffset];
   if (a > b || (a < b && !mayGrow)) return `one ends at offset ${a}, the other at ${b}`;

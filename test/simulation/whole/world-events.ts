@@ -8,6 +8,7 @@ import { allPrograms, runProgram } from './programs.ts';
 import { checkRetention } from './read-checks.ts';
 import { erase, purge } from './topic-events.ts';
 
+const JOURNAL_MS = 6_000;
 const HOUR_MS = 3_600_000;
 export const RESERVE_BYTES = 256 * 1024 * 1024;
 /** How long a deleted topic can be undeleted. */
@@ -37,7 +38,10 @@ export async function passDays(company: Company, days: number): Promise<void> {
   await scheduleNightly(company);
   // A purged record gets its tombstone within minutes, and compaction counts its day from then.
   scheduler.skippedMs += HOUR_MS;
-  const left = scanDisks(company).map(({ checker }) => checker);
+  const findLeft = (): string[] => scanDisks(company).map(({ checker }) => checker);
+  // Only after some seconds do the files of its log show what a record in the journal belongs to.
+  if (findLeft().includes('purged bytes leave the journal')) await company.pause(JOURNAL_MS);
+  const left = findLeft();
   if (left.includes('purged bytes leave the states of queues')) await letStatesBeSwept(company);
   if (left.some((checker) => checker.endsWith('schedules'))) await letSchedulesWork(company);
   scheduler.skippedMs += days * DAY_MS - HOUR_MS;

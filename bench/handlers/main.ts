@@ -27,8 +27,8 @@ interface Side extends Pick<HandlersJob, 'client' | 'server' | 'serverPid' | 'pa
   readonly script: URL;
 }
 
-/** The medians of each side, Varve's first. */
-type Results = [Side, Figures][];
+/** The runs of each side, Varve's first. */
+type Results = [Side, Figures[]][];
 
 async function serve(system: Varve | Kafka) {
   await system.prepare();
@@ -81,26 +81,21 @@ async function measure(
   for (let round = 0; round < rounds; round++)
     for (const side of round % 2 === 0 ? sides : sides.toReversed())
       runs.get(side)!.push((await work(side, 'measure')).figures);
-  return Array.from(runs, ([side, all]) => [
-    side,
-    Object.fromEntries(
-      Object.keys(all[0]!).map((name) => [name, median(all.map((each) => each[name]!))]),
-    ),
-  ]);
+  return [...runs];
 }
 
 function render(title: string, results: Results): string {
   const own = results[0]![1];
-  const names = Object.keys(own);
-  const cell = (figures: Figures, name: string): string => {
-    const value = figures[name]!;
-    const hasRatio = figures !== own && !name.startsWith('%');
-    return `${formatNumber(value)}${hasRatio ? ` (varve ${(own[name]! / value).toFixed(2)}×)` : ''}`;
+  const names = Object.keys(own[0]!);
+  const valuesOf = (runs: Figures[], name: string): number[] => runs.map((run) => run[name]!);
+  const cell = (runs: Figures[], name: string): string => {
+    const values = valuesOf(runs, name);
+    const range = `${formatNumber(Math.min(...values))}–${formatNumber(Math.max(...values))}`;
+    const text = `${formatNumber(median(values))} (${range})`;
+    if (runs === own || name.startsWith('%')) return text;
+    return `${text}, varve ${(median(valuesOf(own, name)) / median(values)).toFixed(2)}×`;
   };
-  const rows = results.map(([side, figures]) => [
-    side.name,
-    ...names.map((name) => cell(figures, name)),
-  ]);
+  const rows = results.map(([side, runs]) => [side.name, ...names.map((name) => cell(runs, name))]);
   return renderColumns([[title, ...names], ...rows], 1);
 }
 
@@ -123,7 +118,9 @@ async function main(): Promise<number> {
     return 2;
   }
   const { machine, commit } = identifyRun();
-  console.log(`${machine}, commit ${commit}, load average ${loadavg()[0]}, medians of ${rounds}`);
+  console.log(
+    `${machine}, commit ${commit}, load average ${loadavg()[0]}, medians and ranges of ${rounds}`,
+  );
   const versions = [await varveSide('varve', new Varve(workspace))];
   if (values.compare !== undefined)
     versions.push(await varveSide(values.compare, new VarveBefore(workspace, values.compare)));

@@ -72,7 +72,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     this.#deps = { ...deps, logger: deps.logger.child({ queue: queue.name }) };
     this.#leads = new PartitionLeads(this, this.#deps);
     this.#due = new Alarm(deps, () => this.wake(), { firesOnSkip: true });
-    this.#renewal = new Alarm(deps, () => this.#renewConfirmations(deps.nowMs()));
+    this.#renewal = new Alarm(deps, () => this.#renewConfirmations());
   }
 
   get wantsJobs(): boolean {
@@ -331,7 +331,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       if (worker.isClosed) this.#workers.delete(worker);
     }
     if (this.#workers.size > 0) this.#readAhead(nowMs);
-    if (this.wantsJobs) this.#renewConfirmations(nowMs);
+    if (this.wantsJobs) this.#renewSoon();
     if (this.#isScanning) this.#scan();
     this.#limiter?.update();
   }
@@ -429,11 +429,16 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   }
 
   /** Goes on after the last worker, as the next one may stay for one job only. */
-  #renewConfirmations(nowMs: number): void {
+  #renewConfirmations(): void {
+    const nowMs = this.#deps.nowMs();
     let isNeeded = false;
     for (const { partitions } of this.#openRings)
       for (const partition of partitions) if (partition.renewConfirmation(nowMs)) isNeeded = true;
-    if (isNeeded) this.#renewal.ringBy(this.#deps.clock.monotonicMs() + RENEWAL_MS);
+    if (isNeeded) this.#renewSoon();
+  }
+
+  #renewSoon(): void {
+    this.#renewal.ringBy(this.#deps.clock.monotonicMs() + RENEWAL_MS);
   }
 
   /** Claims, lists and drops need the blocked records, also while no job is handed out. */

@@ -5,6 +5,7 @@ import type { Origin } from '../../queue/origin.ts';
 import type { PartitionJobs } from '../../queue/partition-jobs.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { Copy, KeyedRecord } from '../erasures/erasures.ts';
+import type { CopyGate } from './copy-gate.ts';
 import type { Offer } from './job-records.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
@@ -41,6 +42,7 @@ type Candidate = KeyedRecord & { readonly origin: Origin | undefined };
 export class ErasureGate {
   readonly #partition: Partition;
   readonly #jobs: PartitionJobs;
+  readonly #copyGate: CopyGate;
   readonly #owner: PartitionOwner;
   readonly #deps: QueueDeps;
   readonly #retrier: QueueRetrier;
@@ -55,10 +57,17 @@ export class ErasureGate {
   #forgotten = 0;
   #isFreeing = false;
 
-  constructor(partition: Partition, jobs: PartitionJobs, owner: PartitionOwner, deps: QueueDeps) {
+  constructor(
+    partition: Partition,
+    jobs: PartitionJobs,
+    copyGate: CopyGate,
+    owner: PartitionOwner,
+    deps: QueueDeps,
+  ) {
     this.#partition = partition;
     this.#jobs = jobs;
     this.#running = new Set(jobs.locked.filter((job) => job.startedKeyHash !== undefined));
+    this.#copyGate = copyGate;
     this.#owner = owner;
     this.#deps = deps;
     this.#retrier = new QueueRetrier(
@@ -103,11 +112,14 @@ export class ErasureGate {
     return this.applies && Math.abs(this.#deps.clock.wallMs() - beganMs) > CHECK_VALID_MS;
   }
 
-  /** Whether a worker may get the job now. If not, the job comes back with a later read. */
-  admit({ job, record: { key }, isMarker }: Offer, check: ErasureCheck): boolean {
+  /** Whether the job may go on to the `CopyGate`. If not, it comes back with a later read. */
+  admit(offer: Offer, check: ErasureCheck): boolean {
+    const { job, isMarker } = offer;
+    const { key } = offer.record;
     if (key === undefined || !this.applies) return true;
     const keyHash = keyHashOf(key);
-    if (isMarker && !this.#freedMarkers.has(job)) {
+    // The recall comes after the wait for a copy's source, whose leader may change meanwhile.
+    if (isMarker && !this.#freedMarkers.has(job) && this.#copyGate.waitMsOf(offer) === 0) {
       this.#heldMarkers.set(job, keyHash);
       if (!this.#isFreeing) this.#owner.run(this.#freeMarkers());
       return false;

@@ -85,7 +85,8 @@ export class QueuePartition {
       erased: this.#erase.bind(this),
       dropped: this.drop.bind(this),
     };
-    this.gate = new ErasureGate(partition, this.jobs, owner, deps);
+    this.#copyGate = new CopyGate(partition, owner, deps);
+    this.gate = new ErasureGate(partition, this.jobs, this.#copyGate, owner, deps);
     this.#leaderGate = new LeaderGate(partition, owner, deps);
     this.reader = new JobReader(partition, saved, this, owner, events, deps);
     const { jobs, records, gate } = this;
@@ -97,7 +98,6 @@ export class QueuePartition {
     this.reserve(this.jobs.locked.splice(0), (job) => this.#unhold(job));
     owner.signal.addEventListener('abort', () => this.#lockTimer?.cancel());
     this.#nowMs();
-    this.#copyGate = new CopyGate(partition, owner, deps);
     const copiedEnd = typeof owner.copiedEnd === 'number' ? owner.copiedEnd : 0;
     this.#firstOffset = Math.max(saved.firstOffset, copiedEnd);
     const hasSkipped = jobs.skipTo(Math.min(copiedEnd, partition.log.logEndOffset));

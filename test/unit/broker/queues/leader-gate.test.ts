@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { QueuePartition } from '../../../../src/broker/queues/queue-partition.ts';
 import { ShareSession } from '../../../../src/broker/share/share-session.ts';
 import { QueueMemory } from '../../../../src/queue/queue-memory.ts';
 import { Partition } from '../../../../src/replication/partition.ts';
@@ -168,6 +169,17 @@ test('events take turns among workers that leave after one job, until the queue 
   expect(confirming).not.toHaveBeenCalled();
 });
 
+test('the confirmations are looked at by the clock, not for each job', async () => {
+  const { append, work, pass, sleep } = await erasureWorld();
+  await append('a', ...upTo(200).map(() => 'event'));
+  const { seen } = work(() => sleep(5), { concurrency: 1 });
+  await pass(100);
+  using renewing = vi.spyOn(QueuePartition.prototype, 'renewConfirmation');
+  await pass(2_000);
+  expect(seen).toHaveLength(200);
+  expect(renewing.mock.calls.length).toBeLessThan(40);
+});
+
 test('a job that waits for its retry costs no confirmations while workers are busy', async () => {
   const { append, send, work, pass, sleep } = await erasureWorld({ attempts: 5 });
   await append('a', 'event');
@@ -200,16 +212,41 @@ test('a share fetch does not keep an event until it has its minimum of bytes', a
   expect([acquired.size, elapsedMs() - beganMs < 200]).toEqual([1, true]);
 });
 
+/** The queue has two jobs left in the store that node 2 leads, and also reads its copy `c`. */
+async function withCopy() {
+  const world = await ledByNode2('s', { attempts: 5, order: 'key' });
+  const { append, admin, cluster, run } = world;
+  await append('b', 'slow');
+  await append('a', 'SECRET');
+  await storeActions(world).copy('s', 'c');
+  for (const at of upTo(3)) await cluster.move('c', at, 1, 3);
+  await run(admin.alterQueue('q', { addTopics: ['c'] }));
+  return world;
+}
+
+test.each([0, 200, 400, 600, 800])(
+  'a marker that has waited for a retry in the source also waits for its cut-off leader (%i)',
+  async (phaseMs) => {
+    const world = await withCopy();
+    const { work, client, pass, run } = world;
+    await pass(3_000);
+    const first = work((job) => job.retry({ delayMs: job.value === 'slow' ? 2_000 : 2_010 }));
+    await pass(500);
+    await run(client.eventStore('c').erase('a'));
+    await pass(100);
+    await run(first.queue.close());
+    await pass(6_000 + phaseMs);
+    const seen = await failOverDuringSlowJob(world, 1_950);
+    await pass(15_000);
+    expect(seen.slice(seen.indexOf(null))).toEqual([null]);
+  },
+);
+
 test.each([0, 250, 750])(
   'a marker in a copy waits for a cut-off leader of the source (%i)',
   async (phaseMs) => {
-    const world = await ledByNode2('s', { attempts: 5, order: 'key' });
-    const { append, admin, client, cluster, pass, run } = world;
-    await append('b', 'slow');
-    await append('a', 'SECRET');
-    await storeActions(world).copy('s', 'c');
-    for (const at of upTo(3)) await cluster.move('c', at, 1, 3);
-    await run(admin.alterQueue('q', { addTopics: ['c'] }));
+    const world = await withCopy();
+    const { client, pass, run } = world;
     await pass(5_000 + phaseMs);
     const seen = await failOverDuringSlowJob(world, 1_950);
     await pass(50);

@@ -1,15 +1,14 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from 'node:assert/strict';
 import { forEachLimited } from '../../src/env/concurrency.ts';
 import { nodeHttp } from '../../src/env/http-request.ts';
-import { NodeRandom } from '../../src/env/node-random.ts';
-import { NodeTimers } from '../../src/env/node-timers.ts';
-import { S3Store } from '../../src/object-store/s3-store.ts';
 import { backupDrill } from '../support/backup-drill.ts';
 import { bucketDrill } from '../support/bucket-drill.ts';
+import { bucketChecks, cephChecks, minioChecks } from './bucket-checks.ts';
+import { startCeph } from './ceph.ts';
 import type { Suite } from './check.ts';
-import { Minio, type S3Server } from './minio.ts';
-import { minioChecks } from './minio-checks.ts';
+import { Minio } from './minio.ts';
 import { startRclone } from './rclone.ts';
+import type { S3Server } from './s3-server.ts';
 
 /** What Varve needs of any server of S3's protocol. */
 const protocolChecks: Suite<S3Server>['checks'] = {
@@ -31,15 +30,10 @@ const protocolChecks: Suite<S3Server>['checks'] = {
     strictEqual(await store.get('data/0'), undefined);
   },
   'an upload that is damaged on its way is refused, and sent again': async (server) => {
-    const { variables } = server.destination('s3://varve');
     let uploads = 0;
-    const store = new S3Store('s3://varve', {
-      timers: new NodeTimers({ keepProcess: true }),
-      random: new NodeRandom(),
-      variables,
-      http: (request) =>
-        nodeHttp(uploads++ === 0 ? { ...request, body: Buffer.from('wrong') } : request),
-    });
+    const { store } = server.destination('s3://varve', {}, (request) =>
+      nodeHttp(uploads++ === 0 ? { ...request, body: Buffer.from('wrong') } : request),
+    );
     await store.put('x', Buffer.from('right'));
     strictEqual(`${await store.get('x')}`, 'right');
   },
@@ -87,7 +81,7 @@ export const versionedMinioSuite: Suite<Minio> = {
     stack.move();
     return minio;
   },
-  checks: { ...protocolChecks, ...minioChecks },
+  checks: { ...protocolChecks, ...bucketChecks, ...minioChecks },
 };
 
 export const versionedMinioDrills: Suite<Minio> = {
@@ -109,3 +103,15 @@ export const rcloneSuite: Suite<S3Server> = {
 };
 
 export const rcloneDrills: Suite<S3Server> = { ...rcloneSuite, checks: drills };
+
+export const cephSuite: Suite<S3Server> = {
+  name: 'Ceph with versioning',
+  async prepare(folder) {
+    await using stack = new AsyncDisposableStack();
+    const ceph = stack.use(await startCeph(folder));
+    await ceph.createVersioned('varve');
+    stack.move();
+    return ceph;
+  },
+  checks: { ...protocolChecks, ...bucketChecks, ...cephChecks, ...drills },
+};

@@ -54,6 +54,7 @@ import { webhooksSuite } from './postgres/webhooks-suite.ts';
 import { pythonSuite } from './python.ts';
 import { queueSuite } from './queue/suite.ts';
 import {
+  cephSuite,
   rcloneDrills,
   rcloneSuite,
   versionedMinioDrills,
@@ -113,6 +114,7 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     's3-rclone': of(rcloneSuite),
     's3-minio-drills': of(versionedMinioDrills),
     's3-rclone-drills': of(rcloneDrills),
+    's3-ceph': of(cephSuite),
     backup: of(backupSuite),
     tiers: of(tierSuite({ diskMb: 128, isEncrypted: true })),
     'tiers-large': of(tierSuite({ diskMb: 2_000, isEncrypted: false })),
@@ -159,6 +161,7 @@ export const LONG: readonly string[] = [
   'cut-networks',
   's3-minio-drills',
   's3-rclone-drills',
+  's3-ceph',
   'backup',
   'tiers',
   'more-clients',

@@ -23,3 +23,12 @@ export async function unpackDebian(folder: string, packages: readonly string[]):
 /** The folders of a folder of such packages that have libraries. */
 export const librariesOf = (folder: string): string[] =>
   readdirSync(join(folder, 'usr', 'lib')).map((name) => join(folder, 'usr', 'lib', name));
+
+/** Unpacks packages of Debian, and those of their libraries that the machine lacks. */
+export async function unpackWithLibraries(target: string, ...names: string[]): Promise<void> {
+  const options = ['--simulate', '--no-install-recommends'];
+  const plan = await execute('apt-get', ['install', ...options, ...names]);
+  const libraries = Array.from(plan.matchAll(/^Inst (lib\S+)/gm), ([, library]) => library!);
+  // The C library must stay the one that belongs to the machine's loader.
+  await unpackDebian(target, [...names, ...libraries.filter((library) => library !== 'libc6')]);
+}

@@ -4,9 +4,9 @@ import { freePort } from '../../support/ports.ts';
 import { TemporaryFolder } from '../../support/processes.ts';
 import { installOnce } from '../cache.ts';
 import { owning } from '../deploy/tools.ts';
-import { librariesOf, updateLists } from '../kafka/debian-packages.ts';
+import { librariesOf, unpackWithLibraries, updateLists } from '../kafka/debian-packages.ts';
 import { RunningProgram } from '../running-program.ts';
-import { ACCOUNT, unpackWithLibraries } from './postgres.ts';
+import { ACCOUNT } from './postgres.ts';
 
 /** Debian's PgBouncer in front of a server. Its timeouts are short, so an outage shows at once. */
 export async function startPgBouncer(

@@ -6,7 +6,7 @@ import { freePort } from '../../support/ports.ts';
 import { TemporaryFolder } from '../../support/processes.ts';
 import { installOnce } from '../cache.ts';
 import { execute } from '../command.ts';
-import { librariesOf, unpackDebian, updateLists } from '../kafka/debian-packages.ts';
+import { librariesOf, unpackWithLibraries, updateLists } from '../kafka/debian-packages.ts';
 import { RunningProgram } from '../running-program.ts';
 
 /** PostgreSQL refuses to run as root. */
@@ -74,12 +74,4 @@ async function unpacked(folder: string) {
     programs: findPostgres('', join(folder, 'usr/lib/postgresql')),
     env: { LD_LIBRARY_PATH: librariesOf(folder).join(':') },
   };
-}
-
-/** Unpacks a package of Debian, and those of its libraries that the machine lacks. */
-export async function unpackWithLibraries(target: string, name: string): Promise<void> {
-  const plan = await execute('apt-get', ['install', '--simulate', '--no-install-recommends', name]);
-  const libraries = Array.from(plan.matchAll(/^Inst (lib\S+)/gm), ([, library]) => library!);
-  // The C library must stay the one that belongs to the machine's loader.
-  await unpackDebian(target, [name, ...libraries.filter((library) => library !== 'libc6')]);
 }

@@ -31,10 +31,8 @@ test.each([
   expect(problems.filter(({ kind }) => kind === failed.kind)).toEqual(expected);
 });
 
-test('health advises starting only the nodes that do not run', async () => {
-  const { cluster, client, wire, pass, run } = await clientWorld({ nodes: 3 });
-  await run(client.admin().createTopic({ name: 't', replicationFactor: 3 }));
-  await cluster.killNode(3);
+/** The next step that health advises for a problem, once node 2 fails its handshakes. */
+async function adviceFor(wanted, { cluster, client, wire, pass, run }) {
   cluster.servers.wires.cut(hostOf(1), hostOf(2));
   await pass(3_000);
   wire.aroundCall = async (method, send) =>
@@ -42,22 +40,20 @@ test('health advises starting only the nodes that do not run', async () => {
       ? listBrokerProblems.response.encode({ problems: [failed], waiting: [] })
       : send();
   const { problems } = await run(client.admin().checkHealth());
-  expect(problems.find(({ kind }) => kind === 'below-minimum')?.nextStep).toBe(
+  return problems.find(({ kind }) => kind === wanted)?.nextStep;
+}
+
+test('health advises starting only the nodes that do not run', async () => {
+  const world = await clientWorld({ nodes: 3 });
+  await world.run(world.client.admin().createTopic({ name: 't', replicationFactor: 3 }));
+  await world.cluster.killNode(3);
+  expect(await adviceFor('below-minimum', world)).toBe(
     'mend the TLS handshakes of node 2; start node 3; stop no other node',
   );
 });
 
 test('health advises no loss of records while the replicas of a partition run', async () => {
-  const { cluster, client, wire, pass, run } = await clientWorld({ nodes: 2 });
-  await cluster.addTopic('t', 2);
-  cluster.servers.wires.cut(hostOf(1), hostOf(2));
-  await pass(3_000);
-  wire.aroundCall = async (method, send) =>
-    method === 'ListBrokerProblems'
-      ? listBrokerProblems.response.encode({ problems: [failed], waiting: [] })
-      : send();
-  const { problems } = await run(client.admin().checkHealth());
-  expect(problems.find(({ kind }) => kind === 'partition-offline')?.nextStep).toBe(
-    'mend the TLS handshakes of node 2',
-  );
+  const world = await clientWorld({ nodes: 2 });
+  await world.cluster.addTopic('t', 2);
+  expect(await adviceFor('partition-offline', world)).toBe('mend the TLS handshakes of node 2');
 });

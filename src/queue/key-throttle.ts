@@ -16,6 +16,8 @@ interface Key {
   /** The starts that the rate had not made up for at `spentMs`. */
   spent: number;
   spentMs: number;
+  /** How much sooner it recovers for all its refunds so far. */
+  refundedMs: number;
   /** The jobs that wait for its limits, in the order of their arrival. */
   held: Job[];
   /** The held job that was let go last, until it starts. No other may overtake it. */
@@ -33,6 +35,8 @@ export class KeyThrottle {
   readonly #keys = new Map<number, Key>();
   readonly #resting = new RestingKeys();
   readonly #started = new Map<Job, Key>();
+  /** When the rate makes up for the start of a running job, plus its key's `refundedMs` then. */
+  readonly #madeUpMs = new Map<Job, number>();
   readonly #next = new Map<Job, Key>();
   readonly #changed = new Set<Key>();
   readonly #checks = new Heap<{ ms: number; key: Key }>((a, b) => a.ms < b.ms);
@@ -100,19 +104,29 @@ export class KeyThrottle {
     const key = this.#track(job, hash, nowMs);
     key.running++;
     this.#spend(key, 1, nowMs);
+    this.#madeUpMs.set(job, this.#recoveredMs(key, 0) + BURST_MS + key.refundedMs);
     this.#endTurn(job);
   }
 
-  /** No handler has got the running job, so its start does not count towards the rate. */
+  /**
+   * No handler has got the running job, so its start does not count towards the rate. What the rate
+   * has made up for meanwhile is not refunded, as that would allow a second burst.
+   */
   refund(job: Job, nowMs: number): void {
-    const key = this.#started.get(job);
-    if (key !== undefined) this.#spend(key, -1, nowMs);
+    const [key, madeUpMs] = [this.#started.get(job), this.#madeUpMs.get(job)];
+    if (key === undefined || madeUpMs === undefined) return;
+    this.#madeUpMs.delete(job);
+    const leftMs = Math.max(0, madeUpMs - key.refundedMs - nowMs);
+    const ms = Math.min(leftMs, recoveryMsOf(1, this.#limits));
+    key.refundedMs += ms;
+    this.#spend(key, -ms * perMsOf(this.#limits), nowMs);
   }
 
   /** The job no longer runs. */
   stop(job: Job): void {
     const key = this.#started.get(job);
     if (key === undefined) return;
+    this.#madeUpMs.delete(job);
     key.running--;
     this.#changed.add(key);
   }
@@ -122,6 +136,7 @@ export class KeyThrottle {
     const key = this.#started.get(job);
     if (key === undefined) return;
     this.#started.delete(job);
+    this.#madeUpMs.delete(job);
     key.started--;
     this.#changed.add(key);
   }
@@ -232,6 +247,7 @@ export class KeyThrottle {
       running: 0,
       spent: 0,
       spentMs: nowMs,
+      refundedMs: 0,
       held: [],
       next: undefined,
       checkMs: Number.POSITIVE_INFINITY,

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { BURST_MS } from '../../../src/queue/allowances.ts';
+import { KeyThrottle } from '../../../src/queue/key-throttle.ts';
 import { OffsetQueue } from '../../../src/queue/offset-queue.ts';
 import { PartitionJobs } from '../../../src/queue/partition-jobs.ts';
 
@@ -108,6 +109,45 @@ test('keys keep to their limits, and no record is lost or stuck, wherever the le
     },
   );
   fc.assert(property, { seed: 1, numRuns: 150 });
+});
+
+/** One key with a rate of one job a second. `fill` starts as many jobs as that allows. */
+function keyWithBurst(burst: number) {
+  const throttle = new KeyThrottle({ concurrency: 0, rateJobs: 1, ratePerMs: 1_000, burst });
+  const fill = (nowMs: number) => {
+    const started = [];
+    for (let job = {}; !throttle.holds(job, 1, nowMs); job = {}) {
+      throttle.start(job, 1, nowMs);
+      started.push(job);
+    }
+    throttle.takeAll(() => true);
+    return started;
+  };
+  return { throttle, fill };
+}
+
+test('jobs that are given back at once cost their key nothing', () => {
+  const { throttle, fill } = keyWithBurst(50);
+  for (const job of fill(0)) throttle.refund(job, 10);
+  expect(fill(10)).toHaveLength(50);
+});
+
+test('jobs that are given back, however late, give their key no second burst', () => {
+  const step = fc.tuple(fc.constantFrom(0, 0, 300, 1_000, 2_500, 20_000), fc.nat(9), fc.nat(9));
+  const property = fc.property(fc.nat(7), fc.array(step, { maxLength: 30 }), (more, steps) => {
+    const { throttle, fill } = keyWithBurst(1 + more);
+    const starts = [];
+    let nowMs = 0;
+    for (const [waitMs, from, count] of steps) {
+      nowMs += waitMs;
+      for (const { job } of starts.splice(from, count)) throttle.refund(job, nowMs);
+      starts.push(...fill(nowMs).map((job) => ({ job, ms: nowMs })));
+    }
+    for (const [last, { ms }] of starts.entries())
+      for (const [first, before] of starts.slice(0, last).entries())
+        expect(last - first).toBeLessThan(more + 0.001 + (ms - before.ms + BURST_MS) / 1_000);
+  });
+  fc.assert(property, { seed: 1, numRuns: 300 });
 });
 
 test('an offset queue behaves like an array', () => {

@@ -1,26 +1,11 @@
-import { accessSuite } from './access/access-suite.ts';
 import { parseArguments, type SimulationOptions, USAGE } from './arguments.ts';
-import { clientSuite } from './client/client-suite.ts';
-import { clusterSuite } from './cluster/cluster-suite.ts';
-import { copySuite } from './copies/copy-suite.ts';
 import { describeStates, runCrashStates } from './crash-states/run-crash-states.ts';
-import { deploySuite } from './deploys/deploy-suite.ts';
 import { dropSyncs } from './drop-syncs.ts';
-import { keysSuite } from './keys/keys-suite.ts';
-import { movesSuite } from './moves/moves-suite.ts';
-import { queuesSuite } from './queues/queues-suite.ts';
-import { quorumSuite } from './quorum/quorum-suite.ts';
-import { repairSuite } from './repair/repair-suite.ts';
-import { restoreSuite } from './restores/restore-suite.ts';
 import { runSeed, type SeedResult } from './run-seed.ts';
 import { runScale } from './scale/run-scale.ts';
-import { schedulesSuite } from './schedules/schedules-suite.ts';
 import { runSuite, SUITE_USAGE } from './seed-suite.ts';
-import { tenantSuite } from './tenants/tenant-suite.ts';
-import { tiersSuite } from './tiers/tiers-suite.ts';
+import { suiteNamed } from './suites.ts';
 import { addTo, describeTotals, noTotals, voidReason } from './totals.ts';
-import { transactionsSuite } from './transactions/transactions-suite.ts';
-import { wholeSuite } from './whole/whole-suite.ts';
 
 /** Seeds for one site, if not said otherwise. */
 const SEEDS_PER_SITE = 120;
@@ -104,27 +89,8 @@ const args = process.argv.slice(2);
 const suite = args.find((_, at) => args[at - 1] === '--suite');
 try {
   if (suite === undefined) process.exitCode = (await simulate(parseArguments(args))) ? 0 : 1;
-  else if (suite === 'raft') process.exitCode = await runSuite(quorumSuite, args);
-  else if (suite === 'cluster') process.exitCode = await runSuite(clusterSuite, args);
-  else if (suite === 'client') process.exitCode = await runSuite(clientSuite, args);
-  else if (suite === 'keys') process.exitCode = await runSuite(keysSuite, args);
-  else if (suite === 'moves') process.exitCode = await runSuite(movesSuite, args);
-  else if (suite === 'repair') process.exitCode = await runSuite(repairSuite, args);
-  else if (suite === 'transactions') process.exitCode = await runSuite(transactionsSuite, args);
-  else if (suite === 'queues') process.exitCode = await runSuite(queuesSuite, args);
-  else if (suite === 'access') process.exitCode = await runSuite(accessSuite, args);
-  else if (suite === 'schedules') process.exitCode = await runSuite(schedulesSuite, args);
-  else if (suite === 'deploys') process.exitCode = await runSuite(deploySuite, args);
-  else if (suite === 'tenants') process.exitCode = await runSuite(tenantSuite, args);
-  else if (suite === 'copies') process.exitCode = await runSuite(copySuite, args);
-  else if (suite === 'restores') process.exitCode = await runSuite(restoreSuite, args);
-  else if (suite === 'tiers') process.exitCode = await runSuite(tiersSuite, args);
-  else if (suite === 'whole') process.exitCode = await runSuite(wholeSuite, args);
   else if (suite === 'scale') process.exitCode = await runScale(args);
-  else
-    throw new Error(
-      `there is no suite ${suite}, but raft, cluster, moves, repair, client, keys, queues, schedules, transactions, access, tiers, whole, restores, copies, deploys and scale`,
-    );
+  else process.exitCode = await runSuite(suiteNamed(suite), args);
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);
   console.error(suite === undefined ? USAGE : SUITE_USAGE);

@@ -28,8 +28,6 @@ interface PlannedDeps {
 /** Simulations of one kind, each of which a seed plans in advance. */
 export interface SeedSuite<Plan extends PlannedDeps, Result extends SeedOutcome> {
   readonly name: string;
-  /** Runs the seeds that it is sent, and sends what became of them. */
-  readonly worker: URL;
   /** After so many seeds all that is needed has to have occurred. */
   readonly seedsForTotals: number;
   readonly makeTotals: () => SuiteTotals<Result>;
@@ -54,6 +52,7 @@ export const SUITE_USAGE = `npm run sim -- --suite raft|cluster|moves|repair|cli
   --workers N    how many run at once (one a core)
   --whole        a red seed is not made smaller
   --brief        a red seed is not run again at all
+  --stacks       errors have stack traces. A seed with failing jobs then takes another course
 npm run sim -- --suite scale [--brokers N] [--partitions N]`;
 
 const TOLD_EVERY = 500;
@@ -68,6 +67,7 @@ interface SuiteOptions {
   readonly isTraced: boolean;
   readonly isMinimised: boolean;
   readonly isBrief: boolean;
+  readonly hasStacks: boolean;
 }
 
 /** Seed after seed until one is red. The exit code. */
@@ -77,6 +77,8 @@ export async function runSuite<Plan extends PlannedDeps, Result extends SeedOutc
 ): Promise<number> {
   const options = parseOptions(args);
   const { first, seeds } = options;
+  // The stack of a failed job travels to its broker, so its length changes the schedule.
+  if (!options.hasStacks) Error.stackTraceLimit = 0;
   const startedMs = performance.now();
   console.log(`seeds from ${first} on`);
   const totals = suite.makeTotals();
@@ -104,6 +106,7 @@ function parseOptions(args: readonly string[]): SuiteOptions {
       workers: { type: 'string', default: `${availableParallelism()}` },
       trace: { type: 'boolean', default: false },
       brief: { type: 'boolean', default: false },
+      stacks: { type: 'boolean', default: false },
       whole: { type: 'boolean', default: false },
     },
   });
@@ -119,6 +122,7 @@ function parseOptions(args: readonly string[]): SuiteOptions {
     isTraced: values.trace,
     isMinimised: !values.whole,
     isBrief: values.brief,
+    hasStacks: values.stacks,
   };
 }
 
@@ -152,7 +156,8 @@ function runMany<Plan extends PlannedDeps, Result extends SeedOutcome>(
       else if (totals.seeds === seeds) end(null);
     };
     for (let count = 0; count < Math.min(workers, seeds); count++) {
-      const worker = new Worker(suite.worker);
+      const workerData = { name: suite.name, stackTraceLimit: Error.stackTraceLimit };
+      const worker = new Worker(new URL('./seed-worker.ts', import.meta.url), { workerData });
       running.add(worker);
       worker.on('error', reject);
       worker.on('message', (result: Result) => {

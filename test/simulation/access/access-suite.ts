@@ -13,7 +13,6 @@ const NEEDED = [
 /** Users that get rights and lose them, in clusters with faults. */
 export const accessSuite: SeedSuite<AccessPlan, AccessResult> = {
   name: 'access',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: 30,
   makeTotals: () => new CountedTotals(NEEDED),
   drawPlan,

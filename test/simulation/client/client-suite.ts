@@ -19,7 +19,6 @@ const NEEDED: readonly string[] = [
 /** Drawn programs that use the client against a cluster under faults. */
 export const clientSuite: SeedSuite<ClientPlan, ClientResult> = {
   name: 'client',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: 100,
   makeTotals: () => new CountedTotals(NEEDED),
   drawPlan,

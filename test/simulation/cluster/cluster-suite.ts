@@ -9,7 +9,6 @@ import { withUnaskedWipes } from './unasked-wipe.ts';
 /** Whole clusters and those who use them. */
 export const clusterSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   name: 'cluster',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: SEEDS_FOR_TOTALS,
   makeTotals: () => new ClusterTotals(),
   drawPlan: (seed) => withUnaskedWipes(withSickNodes(drawPlan(seed))),

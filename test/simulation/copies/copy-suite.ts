@@ -10,7 +10,6 @@ import { COPY_COUNTS, CopyLoad } from './copy-load.ts';
 export const copySuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'copies',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: 50,
   makeTotals: () => new ClusterTotals(COPY_COUNTS),
   drawPlan: drawWholePlan,

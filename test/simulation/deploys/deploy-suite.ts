@@ -10,7 +10,6 @@ import { DEPLOY_COUNTS, DeployLoad } from './deploy-load.ts';
 export const deploySuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'deploys',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: 50,
   makeTotals: () => new ClusterTotals(DEPLOY_COUNTS),
   drawPlan: drawWholePlan,

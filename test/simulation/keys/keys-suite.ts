@@ -40,7 +40,6 @@ function drawKeysPlan(seed: number): ClusterPlan {
 export const keysSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'keys',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   makeTotals: () => new ClusterTotals(NEEDED),
   drawPlan: drawKeysPlan,
   runPlan: (plan, print) => runPlan(plan, print, (world) => new KeyLoad(world)),

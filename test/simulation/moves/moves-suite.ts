@@ -17,7 +17,6 @@ const NEEDED = [...ALL_FAULTS, 'disks replaced', 'moves of a plan', 'moves cance
 export const movesSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'moves',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   makeTotals: () => new ClusterTotals(NEEDED),
   drawPlan(seed) {
     const plan = stretched(drawPlan(seed), 2);

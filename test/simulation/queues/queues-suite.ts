@@ -51,7 +51,6 @@ const RANGE = 3;
 export const queuesSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'queues',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   makeTotals: () => new ClusterTotals(NEEDED),
   drawPlan: (seed) => withTinyBudgets(stretched(drawPlan(seed), RANGE)),
   async runPlan(plan, print) {

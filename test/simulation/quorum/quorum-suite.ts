@@ -7,7 +7,6 @@ import { type QuorumResult, runPlan, voidReason } from './run-quorum-seed.ts';
 /** Whole nodes of the metadata quorum. */
 export const quorumSuite: SeedSuite<Plan, QuorumResult> = {
   name: 'raft',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: SEEDS_FOR_TOTALS,
   makeTotals: () => new QuorumTotals(),
   drawPlan,

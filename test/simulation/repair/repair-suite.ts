@@ -44,7 +44,6 @@ const LATER_MS = 4_000;
 export const repairSuite: SeedSuite<RepairPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'repair',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   makeTotals: () => new ClusterTotals(NEEDED),
   drawPlan: drawRepairPlan,
   runPlan(plan, print) {

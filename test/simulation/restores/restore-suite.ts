@@ -26,7 +26,6 @@ export const RESTORE_COUNTS: readonly string[] = [
 export const restoreSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'restores',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: 250,
   makeTotals: () => new ClusterTotals(RESTORE_COUNTS),
   drawPlan: drawWholePlan,

@@ -46,7 +46,6 @@ function drawSchedulesPlan(seed: number): ClusterPlan {
 export const schedulesSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'schedules',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   makeTotals: () => new ClusterTotals(NEEDED),
   drawPlan: drawSchedulesPlan,
   runPlan: (plan, print) => runPlan(plan, print, (world) => new ScheduleLoad(world)),

@@ -10,7 +10,6 @@ import { TENANT_COUNTS, TenantLoad } from './tenant-load.ts';
 export const tenantSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'tenants',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: 20,
   makeTotals: () => new ClusterTotals(TENANT_COUNTS),
   drawPlan(seed) {

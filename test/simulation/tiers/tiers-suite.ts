@@ -48,7 +48,6 @@ function drawTierPlan(seed: number): ClusterPlan {
 export const tiersSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'tiers',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   makeTotals: () => new ClusterTotals(NEEDED),
   drawPlan: drawTierPlan,
   runPlan: (plan, print) => runPlan(plan, print, (world) => new TierLoad(world)),

@@ -26,7 +26,6 @@ const NEEDED = [
 export const transactionsSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'transactions',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   makeTotals: () => new ClusterTotals(NEEDED),
   drawPlan: (seed) => stretched(drawPlan(seed), 3),
   runPlan: (plan, print) => runPlan(plan, print, (world) => new TransactionLoad(world)),

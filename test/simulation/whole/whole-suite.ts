@@ -47,7 +47,6 @@ function joined(steps: ClusterResult, restores: ClusterResult): ClusterResult {
 export const wholeSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   ...clusterSuite,
   name: 'whole',
-  worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: 1_000,
   makeTotals: () =>
     new ClusterTotals([

@@ -1,4 +1,4 @@
-import { ok } from 'node:assert/strict';
+import { strictEqual } from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { AwsClient } from 'aws4fetch';
 import { type Http, nodeHttp } from '../../src/env/http-request.ts';
@@ -44,7 +44,7 @@ export class S3Server implements AsyncDisposable {
     const client = new AwsClient({ ...keys, service: 's3', region: 'us-east-1' });
     const response = await client.fetch(`${this.url}/${path}`, init);
     const text = await response.text();
-    ok(response.ok, text);
+    strictEqual(response.status, 200, text);
     return text;
   }
 

@@ -3,8 +3,7 @@ import { delimiter, join } from 'node:path';
 import type { Browser, LaunchOptions } from 'playwright-core';
 import { installOnce } from '../cache.ts';
 import { MissingToolchainError } from '../check.ts';
-import { execute } from '../command.ts';
-import { librariesOf, unpackDebian, updateLists } from '../kafka/debian-packages.ts';
+import { librariesOf, missingFor, unpackDebian, updateLists } from '../kafka/debian-packages.ts';
 
 const PACKAGES = ['chromium', 'fonts-dejavu-core'];
 
@@ -34,18 +33,7 @@ async function unpacked(): Promise<LaunchOptions> {
   const folder = await installOnce('chromium', PACKAGES.join(), async (folder) => {
     // Only root can renew the lists of packages; the old ones may do.
     await updateLists().catch(() => {});
-    const plan = await execute('apt-get', [
-      'install',
-      '--simulate',
-      '--no-install-recommends',
-      ...PACKAGES,
-    ]);
-    const missing = Array.from(plan.matchAll(/^Inst (\S+)/gm), ([, name]) => name!);
-    // The C library must stay the one that belongs to the machine's loader.
-    await unpackDebian(
-      folder,
-      [...new Set([...PACKAGES, ...missing])].filter((name) => name !== 'libc6'),
-    );
+    await unpackDebian(folder, [...PACKAGES, ...(await missingFor(PACKAGES))]);
     const fonts = `<dir>${folder}/usr/share/fonts</dir><cachedir>${folder}/font-cache</cachedir>`;
     writeFileSync(join(folder, 'fonts.conf'), `<fontconfig>${fonts}</fontconfig>`);
   });

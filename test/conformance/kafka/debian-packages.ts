@@ -24,11 +24,17 @@ export async function unpackDebian(folder: string, packages: readonly string[]):
 export const librariesOf = (folder: string): string[] =>
   readdirSync(join(folder, 'usr', 'lib')).map((name) => join(folder, 'usr', 'lib', name));
 
-/** Unpacks packages of Debian, and those of their libraries that the machine lacks. */
-export async function unpackWithLibraries(target: string, ...names: string[]): Promise<void> {
+/** What these packages need and the machine lacks, apart from themselves. */
+export async function missingFor(names: readonly string[]): Promise<string[]> {
   const options = ['--simulate', '--no-install-recommends'];
   const plan = await execute('apt-get', ['install', ...options, ...names]);
-  const libraries = Array.from(plan.matchAll(/^Inst (lib\S+)/gm), ([, library]) => library!);
+  const missing = Array.from(plan.matchAll(/^Inst (\S+)/gm), ([, name]) => name!);
   // The C library must stay the one that belongs to the machine's loader.
-  await unpackDebian(target, [...names, ...libraries.filter((library) => library !== 'libc6')]);
+  return missing.filter((name) => name !== 'libc6' && !names.includes(name));
+}
+
+/** Unpacks packages of Debian, and those of their libraries that the machine lacks. */
+export async function unpackWithLibraries(target: string, ...names: string[]): Promise<void> {
+  const libraries = (await missingFor(names)).filter((name) => name.startsWith('lib'));
+  await unpackDebian(target, [...names, ...libraries]);
 }

@@ -56,6 +56,9 @@ function metricOf(name: string, outcome: Outcome): Metric | undefined {
   return outcome.measurement.metrics.find((metric) => metric.name === name);
 }
 
+export const formatRange = (values: readonly number[]): string =>
+  `${formatNumber(Math.min(...values))}–${formatNumber(Math.max(...values))}`;
+
 /** Three digits, as many as such a figure deserves: 1,234,567 as 1,230,000 and 0.1234 as 0.123. */
 export function formatNumber(value: number, digits = 3): string {
   if (value === 0) return '0';

@@ -8,7 +8,7 @@ import { nodeClients } from '../peers/node-clients.ts';
 import { identifyRun } from '../run/identity.ts';
 import { Workspace } from '../run/workspace.ts';
 import { median } from '../system.ts';
-import { formatNumber, renderColumns } from '../table.ts';
+import { formatNumber, formatRange, renderColumns } from '../table.ts';
 import { Varve } from '../varve.ts';
 import type { Figures, HandlersJob } from './job.ts';
 import { COSTS, TIMED, type Workload } from './workloads.ts';
@@ -90,8 +90,7 @@ function render(title: string, results: Results): string {
   const valuesOf = (runs: Figures[], name: string): number[] => runs.map((run) => run[name]!);
   const cell = (runs: Figures[], name: string): string => {
     const values = valuesOf(runs, name);
-    const range = `${formatNumber(Math.min(...values))}–${formatNumber(Math.max(...values))}`;
-    const text = `${formatNumber(median(values))} (${range})`;
+    const text = `${formatNumber(median(values))} (${formatRange(values)})`;
     if (runs === own || name.startsWith('%')) return text;
     return `${text}, varve ${(median(valuesOf(own, name)) / median(values)).toFixed(2)}×`;
   };

@@ -6,7 +6,7 @@ import type { Mode, Scenario, ServiceScenario, SystemName } from '../scenario.ts
 import { groups, scenarios } from '../scenarios.ts';
 import { CURVE_FIGURES, curveMetric } from '../service-scenario.ts';
 import { median } from '../system.ts';
-import { formatNumber } from '../table.ts';
+import { formatNumber, formatRange } from '../table.ts';
 import { type Bar, type Panel, renderChart } from './chart.ts';
 import { type Plot, renderCurves } from './curve-chart.ts';
 
@@ -175,7 +175,7 @@ function cellOf(rows: readonly Row[]): string {
   const middle = formatNumber(median(rows.map(({ value }) => value)));
   const all = rows.flatMap(({ value, range }) => range ?? value);
   if (all.length === 1) return middle;
-  return `${middle} (${formatNumber(Math.min(...all))}–${formatNumber(Math.max(...all))})`;
+  return `${middle} (${formatRange(all)})`;
 }
 
 function noteOf(rows: readonly Row[]): string {

@@ -75,8 +75,9 @@ function* ofBrokers({ survey, reported }: HealthFacts): Iterable<Problem> {
 /** Each partition counts once, under its worst ailment. */
 function* ofPartitions({ ailing, reported }: HealthFacts): Iterable<Problem> {
   const sickIds = reported.flatMap(sickIdsOf);
+  const cutOffIds = cutOffIdsOf(reported);
   for (const [ailment, alike] of Map.groupBy(ailing, ({ problems }) => problems[0]!))
-    yield ofAilment(ailment, alike, sickIds, cutOffIdsOf(reported));
+    yield ofAilment(ailment, alike, sickIds, cutOffIds);
 }
 
 /** @param sickIds nodes that another problem names. They may not catch up by themselves */

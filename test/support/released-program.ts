@@ -6,9 +6,9 @@ import type { BrokerProcess } from './processes.ts';
 
 /**
  * `0.1.0` keeps one replica of each partition. `3079f07` has metadata.version 4, `ef47f196` 5,
- * `d656a34e` 6, and `458f3644` 7.
+ * `d656a34e` 6, `458f3644` 7, and `94f43c79` 8.
  */
-export type Release = '0.1.0' | '3079f07' | 'ef47f196' | 'd656a34e' | '458f3644';
+export type Release = '0.1.0' | '3079f07' | 'ef47f196' | 'd656a34e' | '458f3644' | '94f43c79';
 
 /** Unpacks a release into a folder, and returns its program. */
 export function releasedProgram(folder: string, release: Release = '0.1.0'): string {

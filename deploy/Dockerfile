@@ -1,4 +1,4 @@
-# In the root of a clone: docker build -f deploy/Dockerfile -t varve:0.5.0 .
+# In the root of a clone: docker build -f deploy/Dockerfile -t varve:0.6.0 .
 
 FROM node:26-slim AS build
 WORKDIR /src

@@ -109,7 +109,7 @@ spec:
               app.kubernetes.io/instance: "varve"
       containers:
         - name: varve
-          image: varve:0.5.0
+          image: varve:0.6.0
           # Updates and the disruption budget wait until the replicas of this node are in sync.
           readinessProbe:
             httpGet: {path: "/readyz/replicas?unless-waiting", port: http}

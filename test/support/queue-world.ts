@@ -1,7 +1,4 @@
 import { headerText } from '../../src/client/consumer/record-headers.ts';
-import { redrive } from '../../src/client/queue/redrive.ts';
-import { describeQueue } from '../../src/controller/queues/queues.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
 import { anotherClient, brokerWorld, type ClusterOptions } from './client-world.ts';
 import { type LogLine, recordingLogger } from './recording-logger.ts';
 
@@ -57,15 +54,6 @@ export async function queueWorld(
       });
     },
   };
-}
-
-/** Redrives `q` as clients do that find no `metadata.version` 6, and as released ones always do. */
-export function redriveInClient({ client, cluster }): Promise<number> {
-  const find = async () => {
-    const { image } = cluster.servers.node(1).server.broker.services.metadata;
-    return describeQueue(image, image.queues.get('q'));
-  };
-  return redrive(client, find, Number.MAX_SAFE_INTEGER, { timeoutMs: 60_000 }, silentLogger);
 }
 
 export const IDLE = { waiting: 0, running: 0, retrying: 0, dead: 0 };

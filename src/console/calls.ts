@@ -39,7 +39,7 @@ import { messageOf, WHOLE } from './records/record-view.ts';
 import { Refusal } from './refusal.ts';
 import { brokerView, clusterView, contactView } from './views/cluster-views.ts';
 import { queueActivity } from './views/queue-activity.ts';
-import { deadLettersView, findJob, jobsView, queuesView, queueView } from './views/queue-views.ts';
+import { deadLettersView, findJob, jobsView, queuesView } from './views/queue-views.ts';
 import { schedulesView } from './views/schedules-view.ts';
 import { groupsView, groupView, topicsView, topicView, transactionsView } from './views/views.ts';
 
@@ -111,7 +111,9 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
   groups: call({}, (_, { session }) => groupsView(session)),
   group: call({ group }, ({ group }, { session }) => groupView(session, group)),
   queues: call({}, (_, { session }) => queuesView(session)),
-  queue: call({ queue }, ({ queue }, { session }) => queueView(session, queue)),
+  queue: call({ queue }, ({ queue }, { session }) =>
+    session.adminFor('queue', queue).describeQueue(queue),
+  ),
   transactions: call({}, (_, { session }) => transactionsView(session)),
 
   topicSettings: call({ topic }, async ({ topic }, { session }) => {

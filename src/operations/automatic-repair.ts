@@ -1,7 +1,6 @@
 import { orNothing } from '../client/admin/briefly.ts';
 import type { Admin } from '../client/api/admin.ts';
 import type { CallOptions } from '../client/api/calls.ts';
-import { REPAIR_LEVEL } from '../model/features.ts';
 
 const KEY = 'cluster.repair';
 
@@ -14,9 +13,3 @@ export async function endBalancing(admin: Admin, options: CallOptions = {}): Pro
   await admin.alterBrokerConfigs({ set: { [KEY]: 'restore' } }, options);
   return true;
 }
-
-/** What begins to happen by itself after an upgrade; undefined if nothing does. */
-export const repairNews = (from: number, to: number): string | undefined =>
-  from < REPAIR_LEVEL && to >= REPAIR_LEVEL
-    ? `From metadata version ${REPAIR_LEVEL} on, the controller refills a node that returns with an empty disk, and rebuilds the replicas and the vote of a node that is away for 15 minutes (${KEY}.delay.ms). "varve config set ${KEY}=off" stops that. It knows which nodes share a machine once each has started again.`
-    : undefined;

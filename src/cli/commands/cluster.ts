@@ -3,7 +3,6 @@ import { listPartitions } from '../../client/admin/partitions.ts';
 import { stateOf } from '../../client/health/observed.ts';
 import { changesText, headlineOf } from '../../model/event-text.ts';
 import { printable } from '../../model/printable.ts';
-import { repairNews } from '../../operations/automatic-repair.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { withClient } from '../cluster/connection.ts';
@@ -30,8 +29,6 @@ export function addCluster(program: Command, context: CommandContext): void {
     await withAdmin(context, options, async (admin, { signal }) => {
       const upgraded = await admin.upgradeCluster({ signal, validateOnly });
       const { previousVersion: from, metadataVersion: to } = upgraded;
-      const news = repairNews(from, to);
-      if (news !== undefined) context.errors.tell(`note: ${news}\n`);
       const done = validateOnly ? 'could be upgraded' : 'is upgraded';
       return {
         json: upgraded,

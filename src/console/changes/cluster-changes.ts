@@ -8,7 +8,6 @@ import {
   drainImpacts,
   replacementImpacts,
 } from '../../operations/assess-impact.ts';
-import { repairNews } from '../../operations/automatic-repair.ts';
 import type { Impact } from '../../operations/impact.ts';
 import type { TopicOutcome } from '../../operations/topic-plan.ts';
 import type { ClusterChange } from '../api.ts';
@@ -112,8 +111,7 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
     const { previousVersion: from, metadataVersion: to } = await admin.upgradeCluster(DRY_RUN);
     if (from === to) throw new Refusal(409, `the cluster is up to date: metadata version ${to}`);
     return {
-      summary:
-        `Raises the metadata version from ${from} to ${to}. Older versions of Varve cannot join afterwards. ${repairNews(from, to) ?? ''}`.trim(),
+      summary: `Raises the metadata version from ${from} to ${to}. Older versions of Varve cannot join afterwards.`,
       typed: 'upgrade',
       apply: () => admin.upgradeCluster().then(() => `The metadata version is ${to}.`),
     };

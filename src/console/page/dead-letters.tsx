@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useContext, useState } from 'preact/hooks';
-import type { DeadLetterRow, QueueView } from '../api.ts';
+import type { QueueDescription } from '../../client/api/admin-queues.ts';
+import type { DeadLetterRow } from '../api.ts';
 import { ActionButton, BeginAction, menuColumn } from './actions.tsx';
 import { Card, Stats } from './components.tsx';
 import { PagedTable, useCursors } from './cursor-pages.tsx';
@@ -21,7 +22,7 @@ const redriveAll = (queue: string): Action => ({
   input: ({ limit }) => ({ queue, limit: numberOf(limit) }),
 });
 
-const forChosen = (queue: string, ids: readonly (string | null)[], what = ''): Action[] => [
+const forChosen = (queue: string, ids: readonly string[], what = ''): Action[] => [
   direct(`Redrive${what}`, 'redriveChosen', { queue, ids }),
   direct(`Discard${what}`, 'discardChosen', { queue, ids }),
 ];
@@ -29,12 +30,12 @@ const forChosen = (queue: string, ids: readonly (string | null)[], what = ''): A
 const jobOf = ({ topic, partition, offset }: DeadLetterRow): string =>
   partition < 0 ? UNKNOWN : `${topic}/${partition}/${offset}`;
 
-export function DeadLetters({ name, dead, deadLetters, needsUpgrade }: QueueView): VNode {
+export function DeadLetters({ name, dead, deadLetters }: QueueDescription): VNode {
   const at = useCursors();
   const loaded = useCall('deadLetters', { queue: name, cursor: at.cursor });
   const [opened, setOpened] = useState<DeadLetterRow>();
-  const [ticked, setTicked] = useState<ReadonlySet<string | null>>(new Set());
-  const canChoose = useContext(BeginAction) !== undefined && !needsUpgrade;
+  const [ticked, setTicked] = useState<ReadonlySet<string>>(new Set());
+  const canChoose = useContext(BeginAction) !== undefined;
   // Only dead letters in sight count as chosen, so no action reaches one that the operator cannot
   // see.
   const shown = loaded.data?.rows.map(({ id }) => id) ?? [];
@@ -66,22 +67,19 @@ export function DeadLetters({ name, dead, deadLetters, needsUpgrade }: QueueView
     (row) => forChosen(name, [row.id]),
   );
   const columns = deadLetterColumns(setOpened);
-  const forAll = [
-    redriveAll(name),
-    ...(needsUpgrade ? [] : [direct('Discard all', 'discardAll', { queue: name })]),
-  ];
+  const forAll = [redriveAll(name), direct('Discard all', 'discardAll', { queue: name })];
   const actions = chosen.length > 0 ? forChosen(name, chosen, ` ${chosen.length} chosen`) : forAll;
   const buttons = actions.map((action) => (
     <ActionButton key={action.change} kind="" action={action} />
   ));
   return (
-    <Card title={needsUpgrade ? 'Newest dead letters' : 'Dead letters'} note={dead > 0 && buttons}>
+    <Card title="Dead letters" note={dead > 0 && buttons}>
       <Show loaded={loaded}>
         {(page) => (
           <PagedTable
             {...{ page, at }}
             columns={canChoose ? [tick, ...columns, menu] : columns}
-            id={({ place }) => `${place.partition}/${place.offset}`}
+            id={({ id }) => id}
             empty="The queue has no dead letters."
             note="The oldest of each partition come first."
           />

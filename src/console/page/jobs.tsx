@@ -1,7 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { JobState, QueueWorker } from '../../client/api/admin-jobs.ts';
-import type { JobRow, Payload, QueueView, Some } from '../api.ts';
+import type { QueueDescription } from '../../client/api/admin-queues.ts';
+import type { JobRow, Payload, Some } from '../api.ts';
 import { ActionButton, menuColumn } from './actions.tsx';
 import { Badge, Card, Stats } from './components.tsx';
 import { PagedTable, useCursors } from './cursor-pages.tsx';
@@ -18,7 +19,7 @@ const NONE: Readonly<Record<JobState, string>> = {
   retrying: 'No job waits for a retry.',
 };
 
-export function Jobs({ queue, state }: { queue: QueueView; state: JobState }): VNode {
+export function Jobs({ queue, state }: { queue: QueueDescription; state: JobState }): VNode {
   const { name } = queue;
   const at = useCursors();
   const loaded = useCall('jobs', { queue: name, state, cursor: at.cursor });
@@ -61,7 +62,7 @@ export function Jobs({ queue, state }: { queue: QueueView; state: JobState }): V
 }
 
 function jobColumns(
-  { name: queue, attempts, paused, needsUpgrade }: QueueView,
+  { name: queue, attempts, paused }: QueueDescription,
   state: JobState,
   open: (job: JobRow) => void,
 ): Column<JobRow>[] {
@@ -89,7 +90,7 @@ function jobColumns(
     (row) => `job ${row.id}`,
     ({ id, dueMs }) => [
       dueMs !== null && direct('Retry now', 'retryJob', { queue, id }),
-      !needsUpgrade && direct('Drop job', 'dropJob', { queue, id }),
+      direct('Drop job', 'dropJob', { queue, id }),
     ],
   );
   const record = recordColumns(open);

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
+import type { QueueDescription } from '../../client/api/admin-queues.ts';
 import { parseQuantity, timeUnits } from '../../config/units.ts';
 import { type QueueSettingName, settingTexts } from '../../operations/queue-settings.ts';
-import type { QueueView } from '../api.ts';
 import { menuColumn } from './actions.tsx';
 import { Badge, Card } from './components.tsx';
 import { duration } from './format.ts';
@@ -11,7 +11,7 @@ import { Table } from './table.tsx';
 
 interface Setting {
   readonly meaning: string;
-  form(queue: QueueView): VNode;
+  form(queue: QueueDescription): VNode;
   /** What `alterQueue` gets for it. */
   value(values: Params): unknown;
 }
@@ -34,7 +34,7 @@ const Duration = ({ ms, ...field }: { label: string; name: string; ms: number })
   <Field {...field} initial={duration(ms)} />
 );
 
-const RateFields = ({ rate }: Pick<QueueView, 'rate'>): VNode => (
+const RateFields = ({ rate }: Pick<QueueDescription, 'rate'>): VNode => (
   <>
     <Field label="Jobs" name="jobs" type="number" initial={rate?.jobs} blank="No limit" />
     <Duration label="In this time" name="per" ms={rate?.perMs ?? 1_000} />
@@ -42,7 +42,7 @@ const RateFields = ({ rate }: Pick<QueueView, 'rate'>): VNode => (
   </>
 );
 
-const rateOf = ({ jobs, per, burst }: Params): QueueView['rate'] =>
+const rateOf = ({ jobs, per, burst }: Params): QueueDescription['rate'] =>
   jobs ? { jobs: Number(jobs), perMs: msOf(per), ...(burst && { burst: Number(burst) }) } : null;
 
 const SETTINGS: Readonly<Record<Exclude<QueueSettingName, 'topics'>, Setting>> = {
@@ -165,10 +165,10 @@ const SETTINGS: Readonly<Record<Exclude<QueueSettingName, 'topics'>, Setting>> =
   },
 };
 
-const isAltered = ({ altered = [] }: QueueView, name: string): boolean =>
+const isAltered = ({ altered = [] }: QueueDescription, name: string): boolean =>
   altered.some((each) => each.split('.')[0] === name);
 
-function actionsOf(queue: QueueView, name: QueueSettingName): (Action | false)[] {
+function actionsOf(queue: QueueDescription, name: QueueSettingName): (Action | false)[] {
   const alter = (label: string, form: VNode, changes: (values: Params) => object): Action => ({
     label,
     change: 'alterQueue',
@@ -205,10 +205,10 @@ function actionsOf(queue: QueueView, name: QueueSettingName): (Action | false)[]
 
 type Row = readonly [name: QueueSettingName, text: string];
 
-export function QueueSettings(queue: QueueView): VNode {
+export function QueueSettings(queue: QueueDescription): VNode {
   const menu = menuColumn<Row>(
     ([name]) => name,
-    ([name]) => (queue.needsUpgrade ? [] : actionsOf(queue, name)),
+    ([name]) => actionsOf(queue, name),
   );
   return (
     <Card title="Settings" note={queue.altered && 'An override holds against createQueue.'}>

@@ -2,19 +2,9 @@ import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { KeyBacklog, QueueDescription } from '../../client/api/admin-queues.ts';
 import { settingTexts } from '../../operations/queue-settings.ts';
-import type { QueueView } from '../api.ts';
 import { deadOf, isHeldUp } from '../views/obstacles.ts';
 import { ActionButton } from './actions.tsx';
-import {
-  Card,
-  Notice,
-  OffsetLink,
-  Stats,
-  Tabs,
-  Title,
-  TopicLink,
-  Warnings,
-} from './components.tsx';
+import { Card, OffsetLink, Stats, Tabs, Title, TopicLink, Warnings } from './components.tsx';
 import { refreshViews, Show, useCall } from './data.tsx';
 import { DeadLetters } from './dead-letters.tsx';
 import { age, atLeast, count, someOf, UNKNOWN } from './format.ts';
@@ -48,16 +38,14 @@ export function QueuePage({ name, params }: { name: string; params: Params }): V
   return (
     <>
       <Title above="Queues" text={name} badge={badge}>
-        {data && !data.needsUpgrade && (
-          <ActionButton kind={data.paused ? 'primary' : ''} action={action} />
-        )}
+        {data && <ActionButton kind={data.paused ? 'primary' : ''} action={action} />}
       </Title>
       <Show loaded={loaded}>{(queue) => <Queue queue={queue} chosen={params['tab'] ?? ''} />}</Show>
     </>
   );
 }
 
-function Queue({ queue, chosen }: { queue: QueueView; chosen: string }): VNode {
+function Queue({ queue, chosen }: { queue: QueueDescription; chosen: string }): VNode {
   const { name, waiting, blocked, running, retrying, dead, oldestMs } = queue;
   const workers = useCall('workers', { queue: name });
   // The page opens where the trouble is, and stays there while the counts change.
@@ -73,13 +61,6 @@ function Queue({ queue, chosen }: { queue: QueueView; chosen: string }): VNode {
   return (
     <>
       <Warnings of={warningsOf(queue, workerCount)} />
-      {queue.needsUpgrade && (
-        <Notice tone="plain">
-          To pause a queue, change its settings, drop jobs, or choose and discard dead letters, the
-          cluster needs metadata.version 6. Update all nodes, then upgrade on the cluster page or
-          with varve cluster upgrade.
-        </Notice>
-      )}
       <Stats
         of={{
           Waiting: shown(waiting),

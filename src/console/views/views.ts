@@ -106,23 +106,18 @@ export async function groupView(session: Session, groupId: string): Promise<Grou
 }
 
 export async function transactionsView(session: Session): Promise<TransactionsView> {
-  try {
-    const survey = await session.scanTransactions(session.polling, BRIEFLY);
-    const { coordinated, stray, doubt, errors } = survey;
-    const warnings = errors.map((error) => `Some transactions are missing: ${errorText(error)}`);
-    if (doubt !== '') warnings.push(`It is not known whether transactions hang: ${doubt}`);
-    if (Math.max(coordinated.length, stray.length) > TRANSACTIONS_MAX)
-      warnings.push(`Only the oldest ${TRANSACTIONS_MAX} are shown.`);
-    return {
-      coordinated: coordinated.slice(0, TRANSACTIONS_MAX),
-      stray: stray.slice(0, TRANSACTIONS_MAX),
-      oldest: oldestOf(survey),
-      warnings,
-    };
-  } catch (error) {
-    if (!VarveError.is(error) || error.code !== 'UNSUPPORTED_VERSION') throw error;
-    return { coordinated: [], stray: [], oldest: null, warnings: [error.message] };
-  }
+  const survey = await session.scanTransactions(session.polling, BRIEFLY);
+  const { coordinated, stray, doubt, errors } = survey;
+  const warnings = errors.map((error) => `Some transactions are missing: ${errorText(error)}`);
+  if (doubt !== '') warnings.push(`It is not known whether transactions hang: ${doubt}`);
+  if (Math.max(coordinated.length, stray.length) > TRANSACTIONS_MAX)
+    warnings.push(`Only the oldest ${TRANSACTIONS_MAX} are shown.`);
+  return {
+    coordinated: coordinated.slice(0, TRANSACTIONS_MAX),
+    stray: stray.slice(0, TRANSACTIONS_MAX),
+    oldest: oldestOf(survey),
+    warnings,
+  };
 }
 
 async function retentionsOf(

@@ -1,5 +1,4 @@
-import { expect, test, vi } from 'vitest';
-import { VarveError } from '../../../../src/client/errors.ts';
+import { expect, test } from 'vitest';
 import { consoleWorld } from '../console-world.ts';
 
 /** The queue `q` on `t`. `kill` sends jobs, which fail at both their attempts. */
@@ -161,24 +160,4 @@ test('a change of settings shows before and after, and warns of what it gives up
   await expect(alter({})).rejects.toThrow('must name a setting');
   await expect(alter({ concurrency: 0 })).rejects.toThrow('changes.concurrency must be');
   await expect(alter({ removeTopics: ['t'], dropJobs: true })).rejects.toThrow('changes.dropJobs');
-});
-
-test('before the upgrade the page says so, and reads the dead letters from their topic', async () => {
-  const { call, kill, admin, client, context } = await queueWorld();
-  await kill(2);
-  expect((await call('queue', { queue: 'q' })).needsUpgrade).toBe(false);
-  const survey = admin.surveyCluster;
-  vi.spyOn(context.session, 'surveyCluster').mockImplementation(async () => ({
-    ...(await survey()),
-    metadataVersion: 5,
-  }));
-  vi.spyOn(client, 'admin').mockReturnValue({
-    ...admin,
-    listDeadLetters: () => Promise.reject(new VarveError('UNSUPPORTED_VERSION', 'upgrade')),
-  });
-  expect((await call('queue', { queue: 'q' })).needsUpgrade).toBe(true);
-  expect((await call('deadLetters', { queue: 'q' })).rows).toMatchObject([
-    { id: null, topic: 't', attempts: 2, place: { offset: 1 } },
-    { id: null, error: expect.stringContaining('is bad') },
-  ]);
 });

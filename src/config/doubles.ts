@@ -18,13 +18,3 @@ export function formatAsJava(value: number): string {
   ];
   return `${digits.includes('.') ? digits : `${digits}.0`}${isPlain ? '' : `E${exponent}`}`;
 }
-
-/**
- * Formats a number from 0 to 1 without an exponent, which nodes below metadata.version 5 cannot
- * read.
- */
-export function formatDecimal(value: number): string {
-  const [digits, exponent] = `${value}`.split('e-') as [string, string?];
-  if (exponent === undefined) return digits;
-  return `0.${'0'.repeat(Number(exponent) - 1)}${digits.replace('.', '')}`;
-}

@@ -1,5 +1,5 @@
 import { assert } from '../model/assert.ts';
-import { formatDecimal, parseDouble } from './doubles.ts';
+import { parseDouble } from './doubles.ts';
 import {
   byteUnits,
   describeQuantity,
@@ -138,7 +138,7 @@ export const setting: {
         const value = parseDouble(text);
         return value !== undefined && value >= 0 && value <= 1 ? Math.abs(value) : undefined;
       },
-      format: formatDecimal,
+      format: String,
     }),
 
   boolean: (options) =>

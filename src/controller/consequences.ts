@@ -4,10 +4,10 @@ import {
   adoptQueueTopics,
   limitAgeOfQueueStates,
   markDeadLetterTopics,
+  touchedQueues,
 } from './queues/dead-letter-topics.ts';
-import { adoptHolds, followReaders } from './queues/retention-holds.ts';
+import { followReaders } from './queues/retention-holds.ts';
 import { noteNewCopies } from './queues/store-copies.ts';
-import { recognizeKindsAtUpgrade } from './topics/assign-kinds.ts';
 import { renewSnapshotTables } from './topics/renew-snapshot-tables.ts';
 
 /** Adds what must be in the same entry as a change, whichever request has brought that about. */
@@ -18,11 +18,10 @@ export function planConsequences(
 ): void {
   if (plan.records.length === 0) return;
   renewSnapshotTables(plan, before, context);
-  markDeadLetterTopics(plan, before);
+  const queues = touchedQueues(before, plan.image);
+  markDeadLetterTopics(plan, queues);
+  adoptQueueTopics(plan, queues);
   noteNewCopies(plan, before);
-  recognizeKindsAtUpgrade(plan, before);
-  adoptQueueTopics(plan, before);
   limitAgeOfQueueStates(plan);
-  adoptHolds(plan, before, context.config.access);
   followReaders(plan, before, context.config.access);
 }

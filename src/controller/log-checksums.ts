@@ -6,7 +6,8 @@ import {
   isRecordOf,
   NewerFormatError,
 } from '../metadata/metadata-record-codec.ts';
-import { LOG_CHECKSUMS_LEVEL, METADATA_VERSION } from '../model/features.ts';
+import { lastLevel } from '../metadata/stored-records.ts';
+import { LOG_CHECKSUMS_LEVEL } from '../model/features.ts';
 import type { LogChecksums } from '../quorum/quorum-driver.ts';
 import { decodeRecords } from '../quorum/quorum-entry.ts';
 
@@ -35,11 +36,7 @@ export const logChecksums: LogChecksums = {
 
 function beginsChecksums(command: Uint8Array): boolean {
   try {
-    return decodeRecords(command).some((bytes) => {
-      const record = isRecordOf('feature-level', bytes) ? decodeMetadataRecord(bytes) : undefined;
-      if (record?.type !== 'feature-level') return false;
-      return record.name === METADATA_VERSION && record.level >= LOG_CHECKSUMS_LEVEL;
-    });
+    return (lastLevel(decodeRecords(command)) ?? 0) >= LOG_CHECKSUMS_LEVEL;
   } catch (error) {
     // The entry fails in the same way when it is applied, and that error says why the node exits.
     if (error instanceof CorruptError || error instanceof NewerFormatError) return false;

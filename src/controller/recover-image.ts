@@ -1,10 +1,11 @@
 import type { MetadataImage } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import { EPOCH_GAP, PRODUCER_ID_GAP } from '../metadata/recovery-gaps.ts';
-import { cancelOwedVotes, canRepair } from '../metadata/repair.ts';
+import { cancelOwedVotes } from '../metadata/repair.ts';
 import { leaderEpoch, type NodeId, producerId } from '../model/ids.ts';
 import { fenceBrokers } from './brokers/fence-brokers.ts';
 import { ChangePlan } from './change-plan.ts';
+import { raise } from './migration/raise.ts';
 import { resignLeaderships } from './partitions/partition-changes.ts';
 import { repairSettings } from './repair/repair-config.ts';
 
@@ -26,12 +27,12 @@ export function recoverImage(
   plan.addWithoutLimit(resignLeaderships(image, new Set(others), () => true));
   plan.addWithoutLimit(fenceBrokers(plan.image, others).records);
   plan.addWithoutLimit([...skipNumbers(plan.image)]);
+  raise(plan);
   // The recovered metadata may be old, and most nodes look gone.
-  if (canRepair(image))
-    plan.addWithoutLimit([
-      { type: 'broker-config', nodeId: null, key: repairSettings.repairMode.key, value: 'off' },
-      ...cancelOwedVotes(image),
-    ]);
+  plan.addWithoutLimit([
+    { type: 'broker-config', nodeId: null, key: repairSettings.repairMode.key, value: 'off' },
+    ...cancelOwedVotes(image),
+  ]);
   return plan.image;
 }
 

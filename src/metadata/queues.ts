@@ -17,7 +17,7 @@ export const NO_CONTROLS: QueueControls = {
 export const controlsOf = ({ controls }: Pick<QueueImage, 'controls'>): QueueControls =>
   controls ?? NO_CONTROLS;
 
-/** Leaves out an empty list, which lower levels of the metadata cannot say. */
+/** Leaves out an empty list, as a stored record reads back without it. */
 export const withCopies = (
   { copies: _, ...queue }: QueueImage,
   copies: readonly string[],
@@ -39,7 +39,7 @@ export const redriveTopicOf = (queue: string): string => REDRIVE + queue;
 export const queueOfRedriveTopic = (topic: string): string | undefined =>
   topic.startsWith(REDRIVE) ? topic.slice(REDRIVE.length) : undefined;
 
-/** Whether a topic has dead letters, or redriven ones. None has before metadata.version 6. */
+/** Whether a topic has dead letters, or redriven ones. */
 export const hasDeadLetters = (topic: NamedTopic): boolean =>
   topic.configs.get(DEAD_LETTERS_SETTING) === 'true';
 

@@ -49,13 +49,6 @@ const DEFAULTS: Record<TopicKind, Record<string, string>> = {
 export const kindDefaults = (kind: TopicKind | undefined): Configs =>
   new Map(kind && Object.entries(DEFAULTS[kind]));
 
-/**
- * The defaults that a topic stores as its own settings below metadata.version 7. They exclude the
- * mark of dead letters, which version 5 does not have.
- */
-export const storedDefaults = (kind: TopicKind | undefined): Configs =>
-  new Map([...kindDefaults(kind)].filter(([key]) => key !== DEAD_LETTERS_SETTING));
-
 export const keyedKind = (keyIndex: string | undefined): 'events' | 'table' | undefined =>
   keyIndex === 'events' || keyIndex === 'table' ? keyIndex : undefined;
 

@@ -10,7 +10,7 @@ export interface Position {
   readonly epoch: LeaderEpoch;
   /**
    * Of the log up to here. It tells two entries apart where copies of the voters have used an epoch
-   * again. Missing where the log has none, or the sender is an older version.
+   * again. Missing where the log has none.
    */
   readonly checksum?: number | undefined;
 }

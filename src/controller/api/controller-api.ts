@@ -391,11 +391,8 @@ export const operations: {
   upgradeCluster: {
     isRepeatable: always,
     isReadBack: true,
-    run: async ({ controller }, validateOnly = false, level) => {
-      const upgraded = await controller.plan(validateOnly, (plan) => upgradeCluster(plan, level));
-      if (!validateOnly) await controller.keepTopicDefaults();
-      return upgraded;
-    },
+    run: ({ controller }, validateOnly = false, level) =>
+      controller.plan(validateOnly, (plan) => upgradeCluster(plan, level)),
   },
   replaceBroker: {
     isRepeatable: always,

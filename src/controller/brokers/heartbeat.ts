@@ -4,6 +4,7 @@ import type { BrokerState, MetadataRecord } from '../../metadata/metadata-record
 import { holdRecords } from '../../metadata/repair.ts';
 import type { DiskReport } from '../../model/disk-report.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
+import { isTooOld, tooOldText } from '../../model/features.ts';
 import type { BrokerEpoch, DamagedReplica, NodeId } from '../../model/ids.ts';
 import type { ListClusterEventsResponse } from '../../rpc/generated/varve/v1/admin.ts';
 import { giveUpReplicas, resignSome } from '../partitions/partition-changes.ts';
@@ -23,9 +24,9 @@ export interface BrokerHeartbeat {
   readonly damaged: readonly DamagedReplica[];
   /** Its replicas with acknowledged records that their leaders lack. Not every heartbeat has them. */
   readonly conflicts?: readonly DamagedReplica[];
-  /** The newest event of the cluster that the broker has. Older brokers want none. */
+  /** The newest event of the cluster that the broker has. */
   readonly lastEventId?: number | undefined;
-  /** The longest recent pause of the broker's event loop. Older brokers report none. */
+  /** The longest recent pause of the broker's event loop. */
   readonly pauseMs?: number | undefined;
   /** Missing until the broker has measured its disk. */
   readonly disk?: DiskReport | undefined;
@@ -49,7 +50,7 @@ export interface HeartbeatResponse {
  * and no delayed heartbeat can bring it back, perhaps after it has stopped.
  *
  * @throws ApiError STALE_BROKER_EPOCH if another incarnation has registered, or the broker was
- * unregistered
+ * unregistered or is too old for the cluster. That ends its process
  */
 export function heartbeat(
   image: MetadataImage,
@@ -64,6 +65,7 @@ export function heartbeat(
       `broker ${nodeId} comes with broker epoch ${brokerEpoch}, ${known}; it has to register anew`,
     );
   }
+  if (isTooOld(broker)) throw new ApiError(Errors.STALE_BROKER_EPOCH, tooOldText([nodeId]));
   const isCaughtUp = currentPosition > broker.statePosition;
   const given = giveUpReplicas(image, nodeId, beat.damaged);
   if (given.length > 0) {

@@ -8,8 +8,7 @@ import {
 import type { SnapshotTableRecord } from '../../metadata/snapshot-tables.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
 
-// A table belongs to a store by its name and by the kinds of both, as it does for an erasure. So
-// the stores of earlier versions need no mark.
+// A table belongs to a store by its name and by the kinds of both, as it does for an erasure.
 
 export const isTable = ({ configs }: TopicImage): boolean => configs.get('key.index') === 'table';
 

@@ -2,6 +2,7 @@ import { type Backoff, backoffMs } from '../../env/backoff.ts';
 import type { Random, Timers } from '../../env/ports.ts';
 import { randomId } from '../../env/random-id.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
+import { tooOldText } from '../../model/features.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { nodesText } from '../../model/problems.ts';
 import { type Configuration, isMember, type Member, sameMember } from '../../raft/configuration.ts';
@@ -68,6 +69,8 @@ export interface BootstrapDeps {
    * A node that is in this cluster, or joins it, has announced its address (`Peers.learnAddress`).
    */
   heardOf(member: Member, address: string): void;
+  /** Whether this node refuses the version of another one. */
+  isTooOld?(id: NodeId): boolean;
   /** The free space on this node's disk. */
   freeBytes?(): Promise<number>;
 }
@@ -248,6 +251,9 @@ export class Bootstrap {
     const cluster = responses
       .map(({ formed }) => formed)
       .find((each) => each?.clusterId === clusterId && each.leader !== undefined);
+    const old = responses.map(({ self }) => self.id).filter((id) => this.#deps.isTooOld?.(id));
+    if (cluster ? old.includes(cluster.leader!.id) : old.length > 0)
+      return { kind: 'refuse', reason: tooOldText(old) };
     if (cluster === undefined) {
       const present = [this.#options, ...responses].map(({ self }) => self.id);
       const missing = [...this.#options.voters.keys()].filter((id) => !present.includes(id));

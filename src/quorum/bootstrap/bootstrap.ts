@@ -45,7 +45,7 @@ export interface Introduction {
   readonly seen: readonly Member[];
   /** Absent on an empty node. */
   readonly formed: FormedCluster | undefined;
-  /** A random id of its process; empty if the node does not send one. */
+  /** A random id of its process. */
   readonly processId: string;
   /** The free space on the disk of an empty node; 0 if it is not known. */
   readonly freeBytes: number;

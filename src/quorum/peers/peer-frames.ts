@@ -56,14 +56,16 @@ export interface Hello {
   readonly to: Member;
   /** Where the sender listens for its peers; empty if nowhere. */
   readonly address: string;
-  /** A random id of the sender's process; empty if the node does not send one. */
+  /** A random id of the sender's process. */
   readonly processId: string;
   /** `undefined` if the node does not send it. */
   readonly log: LogEnd | undefined;
-  /** The settings that should be the same on all nodes; empty if the node does not send them. */
+  /** The settings that should be the same on all nodes. */
   readonly settings: readonly NodeSetting[];
-  /** The newest entries of its log; empty if the node does not send them. */
+  /** The newest entries of its log. */
   readonly entries: readonly EntryChecksum[];
+  /** The newest `metadata.version` that the sender knows; 0 up to 0.5.0. */
+  readonly newestLevel: number;
 }
 
 export interface NodeSetting {
@@ -141,6 +143,7 @@ const helloTable = new MessageTable<Hello>({
       checksum: int64(3),
     }),
   ),
+  newestLevel: int32(10),
 });
 
 const pingTable = new MessageTable<object>({});

@@ -20,7 +20,7 @@ export const CARRIER: string = `${RELAY_PREFIX}Relay/Carry`;
 const ownPaths = (methods: readonly { readonly path: string }[]): ReadonlyMap<string, string> =>
   new Map(methods.map(({ path }) => [path, path.replace('/varve.', RELAY_PREFIX)]));
 const { join: _, ...groupCalls } = groupMethods;
-/** Older nodes relay only these methods, each under a path of its own. */
+/** These methods have a path of their own, as nodes of 0.5.0 send them there. */
 const OWN = {
   unary: ownPaths([adminMethods, groupCalls, transactionMethods].flatMap(Object.values)),
   streams: ownPaths([fetchMethod, produceMethod, ...Object.values(keyMethods)]),

@@ -16,7 +16,7 @@ import { type FoundJournal, readJournal } from '../../log/recovery/journal-repla
 import { readIfThere } from '../../log/segment/index-files.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../../log/topic-config.ts';
 import { readCheckpoints } from '../../log/write/checkpoint-file.ts';
-import { canTransact, type MetadataImage, topicByName } from '../../metadata/image.ts';
+import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import {
   NO_PRODUCER_ID,
   type NodeId,
@@ -55,7 +55,7 @@ const IO_THREADS = 4;
  *
  * @returns the adopted logs; none if no folder was copied in
  * @throws Error if the folder is not a data directory or is in use, or if a copy is damaged,
- *   belongs to no topic or replaces a log with records. Nothing is changed then. If recovery finds
+ *   belongs to no topic or replaces a log with records. No log is changed then. If recovery finds
  *   other damage, the sound logs are adopted, and the error names them
  */
 export async function adoptLogs(
@@ -77,6 +77,7 @@ export async function adoptLogs(
     const { quorum, identity } = data;
     const controller = new Controller(config, env.random, quorum, identity, topicLogSettings);
     await data.leadAlone(controller.replica);
+    await controller.raiseOldData();
     const folders = await foreignFolders(path, controller.image, env);
     await takeFolders(path, folders, env);
     const adopted = new Map(folders.map(({ name, statedStart }) => [name, statedStart]));
@@ -158,8 +159,7 @@ async function foreignFolders(
         `${path}/${name} takes the place of a log that has had records here; move the folder away, delete topic ${topic} and make it anew, and copy the folder in again`,
       );
     }
-    const takesAborts =
-      canTransact(image) && known.partitions[partition].transactionsFrom === undefined;
+    const takesAborts = known.partitions[partition].transactionsFrom === undefined;
     await checkCopiedFolder(`${path}/${name}`, files, takesAborts);
     found.push({ name, topicId, statedStart: await statedLogStart(`${path}/${name}`, files) });
   }

@@ -54,7 +54,7 @@ export async function checkCopiedFolder(
       open.delete(batch.producerId);
     else if (open.has(batch.producerId)) {
       throw refuse(
-        `a transaction of producer ${batch.producerId} is aborted, and this topic is older than the cluster's transactions; run varve cluster upgrade if it is due, and make the topic anew`,
+        `a transaction of producer ${batch.producerId} is aborted, and this topic is older than the cluster's transactions; make the topic anew`,
       );
     }
   }

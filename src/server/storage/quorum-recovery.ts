@@ -5,7 +5,6 @@ import type { Env } from '../../env/ports.ts';
 import { readIdentity } from '../../log/disk/identity.ts';
 import { emptyImage, type MetadataImage, topicsByName } from '../../metadata/image.ts';
 import { EPOCH_GAP, POSITION_GAP } from '../../metadata/recovery-gaps.ts';
-import { LOG_CHECKSUMS_LEVEL, METADATA_VERSION } from '../../model/features.ts';
 import { leaderEpoch, type NodeId, partitionName } from '../../model/ids.ts';
 import { encodeSnapshot } from '../../quorum/peers/snapshot-chunks.ts';
 import { isRecoveredFrom, recoveredClusterId } from '../../quorum/recovered-cluster-id.ts';
@@ -129,8 +128,7 @@ export class SurvivingNode {
     const members = { voters: [this.#self], learners: [] };
     const records = [...encodedRecords({ ...image, cluster: { ...cluster, clusterId } })];
     // No other log reaches this snapshot, so its checksum may begin anew.
-    if ((image.features.get(METADATA_VERSION) ?? 0) >= LOG_CHECKSUMS_LEVEL)
-      records.push(logChecksums.toRecord(0));
+    records.push(logChecksums.toRecord(0));
     await this.#store(clusterId, records, at, members);
     return clusterId;
   }

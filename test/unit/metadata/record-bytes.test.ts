@@ -6,6 +6,7 @@ import {
   levelOf,
   NewerFormatError,
 } from '../../../src/metadata/metadata-record-codec.ts';
+import { LOWEST_LEVEL } from '../../../src/model/features.ts';
 
 /** What released versions have stored. A line never changes. */
 const samples = readFileSync(
@@ -19,7 +20,7 @@ const samples = readFileSync(
 test.for(samples)('$record.type keeps its bytes, and level $level', ({ record, bytes, level }) => {
   expect(Buffer.from(encodeMetadataRecord(record)).toString('hex')).toBe(bytes);
   expect(decodeMetadataRecord(Buffer.from(bytes, 'hex'))).toEqual(record);
-  expect(levelOf(record)).toBe(level);
+  expect(levelOf(record)).toBe(Math.max(level, LOWEST_LEVEL));
 });
 
 test('every type has a sample', () => {

@@ -1,3 +1,4 @@
+import { METADATA_VERSION } from '../model/features.ts';
 import type { NodeId } from '../model/ids.ts';
 import { decodeMetadataRecord, isRecordOf } from './metadata-record-codec.ts';
 import type { RegisterBrokerRecord } from './metadata-records.ts';
@@ -13,4 +14,14 @@ export function lastRegistrations(
     if (record.type === 'register-broker') last.set(record.nodeId, record);
   }
   return last;
+}
+
+/** The newest `metadata.version` that encoded records set, if any. */
+export function lastLevel(records: Iterable<Uint8Array>): number | undefined {
+  let level: number | undefined;
+  for (const bytes of records) {
+    const record = isRecordOf('feature-level', bytes) ? decodeMetadataRecord(bytes) : undefined;
+    if (record?.type === 'feature-level' && record.name === METADATA_VERSION) level = record.level;
+  }
+  return level;
 }

@@ -1,0 +1,41 @@
+import { type MetadataImage, metadataLevel } from '../../metadata/image.ts';
+import {
+  DEPLOYS_LEVEL,
+  isTooOld,
+  LIFE_CYCLE_LEVEL,
+  LOWEST_LEVEL,
+  METADATA_VERSION,
+} from '../../model/features.ts';
+import { fenceBrokers } from '../brokers/fence-brokers.ts';
+import type { ChangePlan } from '../change-plan.ts';
+import { limitAgeOfQueueStates } from '../queues/dead-letter-topics.ts';
+import type { AccessPolicy } from '../queues/retention-holds.ts';
+import { adoptHolds, markOldDeadLetters } from './to-level-6.ts';
+import { noteRunningCopies, recognizeKinds } from './to-level-7.ts';
+
+export const needsRaise = (image: MetadataImage): boolean => metadataLevel(image) < LOWEST_LEVEL;
+
+/**
+ * Brings the metadata of an older release to the lowest level at which a cluster runs. It is one
+ * entry of the log, so a crash leaves the old level or the new one. Replaying the level's record
+ * does the steps that need no decision (`withFeatureLevel`).
+ *
+ * It does not wait for brokers that cannot read that level. They are fenced, until they register
+ * again with a newer version.
+ */
+export function raise(plan: ChangePlan, policy?: AccessPolicy): void {
+  const from = metadataLevel(plan.image);
+  if (from >= LOWEST_LEVEL) return;
+  plan.addWithoutLimit([{ type: 'feature-level', name: METADATA_VERSION, level: LOWEST_LEVEL }]);
+  if (from < LIFE_CYCLE_LEVEL) {
+    markOldDeadLetters(plan);
+    adoptHolds(plan, policy);
+  }
+  if (from < DEPLOYS_LEVEL) {
+    noteRunningCopies(plan);
+    recognizeKinds(plan);
+  }
+  limitAgeOfQueueStates(plan);
+  const tooOld = [...plan.image.brokers.values()].filter(isTooOld).map(({ nodeId }) => nodeId);
+  plan.addWithoutLimit(fenceBrokers(plan.image, tooOld).records);
+}

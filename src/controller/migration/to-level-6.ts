@@ -1,0 +1,29 @@
+import { AclIndex } from '../../access/acl-index.ts';
+import { WILDCARD } from '../../model/acl.ts';
+import type { ChangePlan } from '../change-plan.ts';
+import { markAsDeadLetters, markDeadLetterTopics } from '../queues/dead-letter-topics.ts';
+import { deadLettersOf } from '../queues/queue-settings.ts';
+import { type AccessPolicy, isAdmin, NO_HOLDS, putHolds } from '../queues/retention-holds.ts';
+
+/** Level 5 has no mark on topics of dead letters. Only the name tells of one whose queue is gone. */
+export function markOldDeadLetters(plan: ChangePlan): void {
+  markDeadLetterTopics(plan, [...plan.image.queues.values()]);
+  const named = [...plan.image.topics.values()].filter((topic) =>
+    (topic.deletion ?? topic).name.endsWith(deadLettersOf('')),
+  );
+  markAsDeadLetters(plan, named);
+}
+
+/** Level 5 does not store who asked for a hold. It was an admin if nobody else may create the queue. */
+export function adoptHolds(plan: ChangePlan, policy?: AccessPolicy): void {
+  const { image } = plan;
+  const creators = new AclIndex(image.access, 'AlterConfigs');
+  const isOrdinary = (principal: string): boolean =>
+    !isAdmin(image, { principal, host: WILDCARD }, policy);
+  for (const queue of image.queues.values())
+    if (
+      queue.holdRetention &&
+      !creators.on('group', queue.name).some((set) => [...set].some(isOrdinary))
+    )
+      putHolds(plan, queue, { ...NO_HOLDS, byAdmin: queue.topics });
+}

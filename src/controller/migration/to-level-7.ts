@@ -1,0 +1,16 @@
+import type { ChangePlan } from '../change-plan.ts';
+import { adoptQueueTopics } from '../queues/dead-letter-topics.ts';
+import { isBeingCopiedTo, noteCopy } from '../queues/store-copies.ts';
+import { recognizeKind } from '../topics/assign-kinds.ts';
+
+/** Below level 7, queues do not note the copies of their stores. */
+export function noteRunningCopies(plan: ChangePlan): void {
+  for (const copy of [...plan.image.topics.values()].filter(isBeingCopiedTo)) noteCopy(plan, copy);
+}
+
+/** Below level 7, a topic stores the defaults of its kind as its own settings. */
+export function recognizeKinds(plan: ChangePlan): void {
+  const { image } = plan;
+  plan.addWithoutLimit([...image.topics.values()].flatMap((topic) => recognizeKind(image, topic)));
+  adoptQueueTopics(plan, [...image.queues.values()]);
+}

@@ -3,15 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { startBroker } from '../../src/testing/main.ts';
 import { command } from '../support/command.ts';
 import { example } from '../support/examples.ts';
-import {
-  BrokerProcess,
-  finished,
-  LineOutput,
-  TemporaryFolder,
-  varve,
-  varveWith,
-} from '../support/processes.ts';
-import { releasedProgram } from '../support/released-program.ts';
+import { finished, LineOutput, TemporaryFolder, varve } from '../support/processes.ts';
 
 async function succeed(args: readonly string[], input?: string): Promise<string> {
   const { code, stdout, stderr } = await command(args, input);
@@ -71,38 +63,4 @@ test("the manual's encrypted, continuous backup goes on after a kill, and ends a
   if (process.platform === 'win32') return;
   expect(ended).toMatchObject({ code: 0, stderr: '' });
   expect(statSync(key).mode & 0o077).toBe(0);
-});
-
-test('backups of the last release are continued, and that release harms no new ones', async () => {
-  using folder = new TemporaryFolder();
-  await using node = new BrokerProcess(`${folder.path}/data`);
-  node.program = releasedProgram(folder.path, 'ef47f196');
-  await node.start();
-  const brokers = ['--brokers', node.address];
-  const released = (...args: string[]) =>
-    finished(varveWith({}, ['backup', ...args], node.program));
-  const [place, secret, key] = [`${folder.path}/a`, `${folder.path}/b`, `${folder.path}/key`];
-  await succeed(['topic', 'create', 't', '--partitions', '1', ...brokers]);
-  await succeed(['produce', 't', ...brokers], 'old\n');
-  const { id } = JSON.parse((await released('create', place, '--json', ...brokers)).stdout);
-  expect(await succeed(['backup', 'create', place, ...brokers])).toContain('copied 0 bytes');
-  expect((await released('verify', place)).stdout).toContain('all is whole: 2 backups');
-  await succeed(['produce', 't', ...brokers], 'new\n');
-  await runUntil('SIGTERM', ['backup', 'create', place, '--every', '30s', ...brokers]);
-  await succeed(['backup', 'keygen', key]);
-  await succeed(['backup', 'create', secret, '--key-file', key, ...brokers]);
-  for (const each of [place, secret]) {
-    const before = contentOf(each);
-    expect((await released('prune', each, '--keep', '1')).stderr).toContain('a newer version');
-    expect((await released('create', each, ...brokers)).stderr).toContain('a newer version');
-    expect(contentOf(each)).toEqual(before);
-  }
-  expect(await succeed(['backup', 'verify', place])).toContain('all is whole: 3 backups');
-  await using empty = await startBroker();
-  const plan = ['backup', 'restore', place, '--backup', id, '--dry-run'];
-  expect((await command([...plan, '--brokers', empty.address])).stderr).toContain('one moment');
-  expect([await restored(place, '--backup', id), await restored(place)]).toEqual([
-    'old\n',
-    'old\nnew\n',
-  ]);
 });

@@ -1,17 +1,16 @@
-import { execFileSync } from 'node:child_process';
-import { globSync, mkdirSync } from 'node:fs';
+import { globSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { NodeRandom } from '../../src/env/node-random.ts';
 import { FolderStore } from '../../src/object-store/folder-store.ts';
 import { bucketDrill, ordersIn } from '../support/bucket-drill.ts';
-import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
+import { ClusterProcesses, until } from '../support/cluster-processes.ts';
 import { command } from '../support/command.ts';
 import { valuesOf } from '../support/every-feature.ts';
 import { example } from '../support/examples.ts';
-import { bucketOptions } from '../support/level-6-features.ts';
 import { TemporaryFolder } from '../support/processes.ts';
-import { releasedProgram } from '../support/released-program.ts';
-import { archiveOf } from './directory-content.ts';
+import { FrozenData } from './frozen-data.ts';
+
+const HISTORY = Array.from({ length: 30 }, (_, n) => `record ${n}`);
 
 const idsIn = (text: string) => Array.from(text.matchAll(/--topic ([\w-]{22}) /g), ([, id]) => id);
 
@@ -20,10 +19,9 @@ test('every uploaded record comes back from the bucket of a lost cluster', async
   await bucketDrill({ variables: {}, store: new FolderStore(folder.path, new NodeRandom()) });
 });
 
-test.for(['killed', 'cluster'])('a bucket of release d656a34e (%s) is restored', async (name) => {
+test.for(['killed', 'cluster'])('a bucket of level 6 (%s) is restored', async (name) => {
+  using fixture = new FrozenData('every-feature-v6');
   await using site = ClusterProcesses.alone();
-  using fixture = new TemporaryFolder();
-  execFileSync('tar', ['-xzf', archiveOf('every-feature-v6'), '-C', fixture.path]);
   await site.start(1);
   await using client = await site.connect();
   const restore = ['tier', 'restore', `${fixture.path}/${name}-bucket`];
@@ -34,68 +32,49 @@ test.for(['killed', 'cluster'])('a bucket of release d656a34e (%s) is restored',
     found[kind] = (await valuesOf(client, `t${id}`)).filter(Boolean);
   }
   // The store had two more events, of an erased key.
-  expect(found).toEqual({
-    plain: Array.from({ length: 30 }, (_, n) => `record ${n}`),
-    events: ['1', '2'],
-  });
+  expect(found).toEqual({ plain: HISTORY, events: ['1', '2'] });
 });
 
-test('released and new nodes share an encrypted bucket, which is restored without names', async () => {
-  using folder = new TemporaryFolder();
-  const [bucket, key] = [`${folder.path}/history`, `${folder.path}/key`];
-  mkdirSync(bucket);
-  await command(['backup', 'keygen', key]);
-  const settings = [`remote.storage.key.file=${key}`, 'remote.storage.delete.delay.ms=800'];
-  await using old = await ClusterProcesses.prepared(
-    [1, 2, 3],
-    ...LONG_SESSIONS,
-    ...bucketOptions(bucket),
-    ...settings.flatMap((each) => ['--set', each]),
-  );
-  const released = releasedProgram(old.folder.path, 'd656a34e');
-  for (const node of old.nodes.values()) node.program = released;
-  await old.start(1, 2, 3);
-  await old.node(1).stop();
-  old.node(1).program = undefined;
-  await old.start(1);
-  {
-    await using client = await old.connect();
-    const admin = client.admin();
-    const configs = { 'remote.storage.enable': true, 'segment.ms': 50 };
-    await admin.createTopic({ name: 'orders', partitionCount: 3, configs });
-    const place = { topic: 'orders', partition: 0 };
-    const generation = () =>
-      Math.max(
-        0,
-        ...globSync('*', { cwd: `${bucket}/tiers/owner` }).map((name) => Number.parseInt(name, 10)),
-      );
-    // Each version uploads under claims that the other renews.
-    for (const [at, [leader, controller]] of [
-      [2, 1],
-      [1, 2],
-    ].entries()) {
-      await admin.reassignPartitions({
-        partitions: [{ ...place, replicaIds: [leader, controller, 3] }],
-      });
-      await until('both have their roles', async () => {
-        await old.try(1, 'quorum', 'transfer', `${controller}`);
-        await admin.electLeaders([place]);
-        const { partitions } = await admin.describeTopic('orders');
-        return (
-          partitions[0].leaderId === leader &&
-          (await admin.describeQuorum()).leaderId === controller
-        );
-      });
-      await until('lists skip old claims', async () => generation() > 15 + 5 * at);
-      await client.producer().send({ ...place, value: `by ${leader}` });
-      await until('it is uploaded', async () =>
-        (await admin.describeTiers()).partitions.some(({ uploadedTo }) => uploadedTo > at),
-      );
-    }
-  }
-  await Promise.all([1, 2, 3].map((id) => old.node(id).kill()));
-  expect(globSync(['**/about', '**/*.*.root.age'], { cwd: bucket })).toEqual([]);
+test.for([
+  [7, 'killed'],
+  [7, 'cluster'],
+  [8, 'killed'],
+  [8, 'cluster'],
+])('a bucket of level %i (%s) is restored with its names', async ([level, name]) => {
+  using fixture = new FrozenData(`every-feature-v${level}`);
+  await using site = ClusterProcesses.alone(...fixture.optionsOf('new'));
+  await site.start(1);
+  await site.ask(1, 'tier', 'restore', `${fixture.path}/${name}-bucket`);
+  await using client = await site.connect();
+  expect(await valuesOf(client, 'history')).toEqual(HISTORY);
+  const archive = client.eventStore('archive', { value: 'json' });
+  const events = (key: string) => Array.fromAsync(archive.read(key), ({ value }) => value);
+  expect([await events('ann'), await events('erased')]).toEqual([[1, 2], []]);
+});
 
+test('a node goes on with its encrypted bucket of level 6', async () => {
+  using fixture = new FrozenData('encrypted-bucket-v6');
+  await using cluster = await fixture.nodes(
+    'clean',
+    ...['--set', `remote.storage.url=${fixture.path}/history`],
+    ...['--set', `remote.storage.key.file=${fixture.path}/key`],
+  );
+  await cluster.start(1);
+  // The node has a new address.
+  await cluster.ask(1, 'tier', 'adopt');
+  await using client = await cluster.connect();
+  await client.producer().send({ topic: 'orders', partition: 0, value: 'new' });
+  await until('it is only in the bucket', async () =>
+    (await client.admin().describeTiers()).partitions.some(({ evictedTo }) => evictedTo === 3),
+  );
+  expect(await valuesOf(client, 'orders')).toEqual(['first epoch', 'second epoch', 'new']);
+  await cluster.ask(1, 'tier', 'verify', 'orders');
+});
+
+test('an encrypted bucket of level 6 is restored without names', async () => {
+  using folder = new FrozenData('encrypted-bucket-v6');
+  const [bucket, key] = [`${folder.path}/history`, `${folder.path}/key`];
+  expect(globSync(['**/about', '**/*.*.root.age'], { cwd: bucket })).toEqual([]);
   await using site = ClusterProcesses.alone();
   await site.start(1);
   const [id] = idsIn((await site.try(1, 'tier', 'restore', bucket, '--key-file', key)).stderr);
@@ -107,6 +86,6 @@ test('released and new nodes share an encrypted bucket, which is restored withou
   );
   expect(await site.try(1, ...args, '--key-file', key)).toMatchObject({ code: 0 });
   await using client = await site.connect();
-  expect(await ordersIn(client, 'orders')).toEqual([['by 2', 'by 1'], [], []]);
+  expect(await ordersIn(client, 'orders')).toEqual([['first epoch', 'second epoch'], [], []]);
   expect((await client.admin().describeTopic('orders')).partitions).toHaveLength(3);
 });

@@ -10,6 +10,7 @@ import {
   readContent,
   sendBatches,
 } from './directory-content.ts';
+import { finishUpgrade } from './frozen-data.ts';
 
 /** The fixture was written long ago. */
 const KEEP_PRODUCERS = ['--set', 'producer.id.expiration.ms=1000000d'];
@@ -75,6 +76,7 @@ for (const [which, level, name] of released) {
       const stored = batches.map((_, at) => ({ error: null, base_offset: at }));
       const outcomes = await sendBatches(client, 'repeatable', batches);
       expect(outcomes).toMatchObject([stored, stored, stored]);
+      await finishUpgrade(client);
     }
     await expectContent(cluster, content);
 

@@ -6,7 +6,7 @@ import type { ClusterProcesses } from '../support/cluster-processes.ts';
 import { TemporaryFolder } from '../support/processes.ts';
 import { ADMIN, LOG, type Message, nextMessage, Stranger } from './stranger.ts';
 
-/** Where `test/fixtures/make-data-directory.ts` keeps what earlier versions have left behind. */
+/** An archive of `test/fixtures`, with what a release has left behind. */
 export const archiveOf = (name: string): string =>
   fileURLToPath(new URL(`../fixtures/${name}.tar.gz`, import.meta.url));
 

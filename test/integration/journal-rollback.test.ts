@@ -8,10 +8,9 @@ const RECORDS = 100;
 
 test('the last release and this one read the journal that a crash of the other has left', async () => {
   using folder = new TemporaryFolder();
-  const released = releasedProgram(folder.path, '3079f07');
+  const released = releasedProgram(folder.path, '94f43c79');
   const data = `${folder.path}/data`;
-  const settings = ['log.journal.partitions.min=1', 'log.marks.interval.ms=1h'];
-  await using node = new BrokerProcess(data, ...settings.flatMap((set) => ['--set', set]));
+  await using node = new BrokerProcess(data, '--set', 'log.marks.interval.ms=1h');
   const segment = `${data}/t-0/${'0'.repeat(20)}.log`;
   const sent: string[] = [];
   for (const program of [released, undefined, released, undefined]) {
@@ -23,7 +22,7 @@ test('the last release and this one read the journal that a crash of the other h
     const all = { from: 'earliest', until: 'end', value: 'string' } as const;
     for await (const { value } of client.consumer({ topics: ['t'], ...all })) found.push(value);
     expect(found).toEqual(sent);
-    if (program === undefined) expect(node.log).not.toContain('torn tail');
+    expect(node.log).not.toContain('torn tail');
     const producer = client.producer({ value: 'string' });
     const send = async () => {
       const value = `${sent.length}`;

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { newKey } from '../../src/object-store/age-key.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
@@ -7,7 +7,7 @@ import { command } from '../support/command.ts';
 import { FEW_SHARDS, valuesOf } from '../support/every-feature.ts';
 import { bucketOptions } from '../support/level-6-features.ts';
 import { finished, TemporaryFolder, varveWith } from '../support/processes.ts';
-import { releasedProgram } from '../support/released-program.ts';
+import { FrozenData } from './frozen-data.ts';
 
 const [OLD, NEW] = [await newKey(), await newKey()];
 
@@ -65,31 +65,6 @@ test('tiered records stay readable through both rounds, and verify tells when th
   await roll(NEW, beforeOffset);
 }, 180_000);
 
-test('health and backups warn of a second key for as long as a rollback is possible', async () => {
-  using folder = new TemporaryFolder();
-  const key = `${folder.path}/key`;
-  writeFileSync(key, OLD);
-  const options = [...bucketOptions(folder.path), '--set', `remote.storage.key.file=${key}`];
-  await using cluster = ClusterProcesses.alone(...options);
-  const node = cluster.node(1);
-  node.program = releasedProgram(folder.path, 'd656a34e');
-  await cluster.start(1);
-  await node.stop();
-  node.program = undefined;
-  writeFileSync(key, OLD + NEW);
-  await cluster.start(1);
-  const expectWarnings = async (warns: boolean): Promise<void> => {
-    const backUp = ['backup', 'create', `${folder.path}/backups`, '--key-file', key];
-    for (const args of [['cluster', 'health'], backUp]) {
-      const { code, stdout, stderr } = await cluster.try(1, ...args);
-      expect([code, (stdout + stderr).includes('cannot roll back')], args[0]).toEqual([0, warns]);
-    }
-  };
-  await expectWarnings(true);
-  await cluster.try(1, 'cluster', 'upgrade');
-  await expectWarnings(false);
-});
-
 test('a standby whose site never got the new key is promoted with its last backup', async () => {
   await using original = ClusterProcesses.alone(...FEW_SHARDS);
   await using standby = ClusterProcesses.alone(...FEW_SHARDS);
@@ -121,49 +96,40 @@ test('a standby whose site never got the new key is promoted with its last backu
 });
 
 test('a released destination gets a new key, and needs the old one until a --full and a prune', async () => {
-  await using cluster = ClusterProcesses.alone(...FEW_SHARDS);
+  using fixture = new FrozenData('destination-v6');
+  await using cluster = await fixture.nodes('clean');
   await cluster.start(1);
-  const { path } = cluster.folder;
+  const { path } = fixture;
+  const old = readFileSync(`${path}/key`, 'utf8');
   const brokers = ['--brokers', cluster.node(1).address];
-  const argsWith = (keys: string, verb: string, ...more: string[]): string[] => {
+  const backup = (keys: string, verb: string, ...more: string[]) => {
     writeFileSync(`${path}/key`, keys);
-    return ['backup', verb, `${path}/backups`, '--key-file', `${path}/key`, ...more];
+    return command(['backup', verb, `${path}/encrypted`, '--key-file', `${path}/key`, ...more]);
   };
-  const backup = (...args: Parameters<typeof argsWith>) => command(argsWith(...args));
-  const program = releasedProgram(path, 'd656a34e');
-  const released = (...args: Parameters<typeof argsWith>) =>
-    finished(varveWith({}, argsWith(...args), program));
   await using client = await cluster.connect();
-  await client.admin().createTopic({ name: 't', partitionCount: 1 });
-  // The first is large, so later backups reuse its file.
-  const values = ['old'.padEnd(300_000), 'new'];
   const expectRestored = async (keys: string, name: string): Promise<void> => {
     expect(await backup(keys, 'restore', '--topic', 't', '--as', name, ...brokers)).toMatchObject({
       code: 0,
     });
-    expect(await valuesOf(client, name)).toEqual(values);
+    expect((await valuesOf(client, name)).sort()).toEqual(['new', 'old']);
   };
-  await client.producer().send({ topic: 't', value: values[0]! });
-  expect(await released(OLD, 'create', ...brokers)).toMatchObject({ code: 0 });
+  expect((await backup(old + NEW, 'create', ...brokers)).stdout).toContain('copied 0 bytes');
+  expect(await backup(old, 'verify')).toMatchObject({ code: 0 });
 
-  expect((await backup(OLD + NEW, 'create', ...brokers)).stdout).toContain('copied 0 bytes');
-  expect(await released(OLD, 'verify')).toMatchObject({ code: 0 });
-
-  await client.producer().send({ topic: 't', value: values[1]! });
-  expect((await backup(NEW + OLD, 'create', ...brokers)).stdout).toMatch(/copied \d\d bytes/);
-  await expectRestored(OLD + NEW, 'mixed');
-  expect((await backup(NEW + OLD, 'list')).stdout).toContain(
+  // The other partition stays as it is, so later backups reuse its file.
+  await client.producer().send({ topic: 't', partition: 1, value: 'new' });
+  expect((await backup(NEW + old, 'create', ...brokers)).stdout).toMatch(/copied \d\d bytes/);
+  await expectRestored(old + NEW, 'mixed');
+  expect((await backup(NEW + old, 'list')).stdout).toContain(
     '(number 2 in the key file) is needed by 3 backups',
   );
-  expect(await backup(OLD, 'create', ...brokers)).toMatchObject(failure('another key'));
+  expect(await backup(old, 'create', ...brokers)).toMatchObject(failure('another key'));
   expect(await backup(NEW, 'create', ...brokers)).toMatchObject(failure('put it back'));
   expect((await backup(NEW, 'verify')).stdout).toMatch(/\.log needs an earlier key/);
-  for (const keys of [OLD, NEW])
-    expect(await released(keys, 'prune', '--keep', '1')).toMatchObject(failure('another key'));
 
-  await backup(NEW + OLD, 'create', '--full', ...brokers);
-  await backup(NEW + OLD, 'prune', '--keep', '1');
-  expect((await backup(NEW + OLD, 'list')).stdout).toContain('is needed by none');
+  await backup(NEW + old, 'create', '--full', ...brokers);
+  await backup(NEW + old, 'prune', '--keep', '1');
+  expect((await backup(NEW + old, 'list')).stdout).toContain('is needed by none');
   expect(await backup(NEW, 'create', ...brokers)).toMatchObject({ code: 0, stderr: '' });
   await expectRestored(NEW, 'rotated');
 });

@@ -109,10 +109,9 @@ test('a partition whose only copy is damaged is seen to be offline, and can be r
     return health.stderr.includes('1 offline');
   });
   expect(health.stdout).toMatch(new RegExp(`^t +${partition} +none +2 +2 +offline$`, 'm'));
-  // The command and the method also keep the names that they were released with.
-  const preview = await admin.beginPartitionAnew({ topic: 't', partition }, { validateOnly: true });
+  const preview = await admin.recreatePartition({ topic: 't', partition }, { validateOnly: true });
   expect(preview.lostIds).toEqual([2]);
-  await cluster.ask(1, 'partition', 'begin-anew', 't', `${partition}`, '--yes');
+  await cluster.ask(1, 'partition', 'recreate', 't', `${partition}`, '--yes');
   await producer.send({ topic: 't', partition, value: 'b' });
   // The single copies, and node 2, which has none now.
   expect(await cluster.ask(1, 'cluster', 'health')).toContain('in sync, with 2 warnings');

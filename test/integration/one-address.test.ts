@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { connect } from '../../src/client/main.ts';
-import { warningLogger } from '../../src/client/warnings.ts';
 import { nodeEnv } from '../../src/env/node-env.ts';
 import { workMethod } from '../../src/rpc/api/queue-service.ts';
 import { adminMethods } from '../../src/rpc/api/services.ts';
@@ -19,7 +18,6 @@ import {
 import { roomyListener } from '../support/listen-options.ts';
 import { tcpBalancer, workThroughKills } from '../support/one-address.ts';
 import { freePort } from '../support/ports.ts';
-import { releasedProgram } from '../support/released-program.ts';
 
 const addressesOf = ({ nodes }: ClusterProcesses) =>
   Array.from(nodes.values(), ({ address }) => address);
@@ -55,36 +53,6 @@ test('all features, backups and restores work through a balancer, with killed no
     await varve('backup', 'restore', folder, '--topic', 'out', '--load-balanced'),
   ).toMatchObject({ code: 0 });
   expect((await valuesOf(client, 'out')).sort()).toEqual(before.sort());
-});
-
-test('a worker warns of a released node behind the shared address, and gets all jobs after its update', async () => {
-  using balancer = await tcpBalancer(() => addressesOf(cluster));
-  await using cluster = await ClusterProcesses.prepared(
-    [1, 2, 3],
-    ...advertising(balancer.address),
-  );
-  const program = releasedProgram(cluster.folder.path, 'ef47f196');
-  for (const node of cluster.nodes.values()) node.program = program;
-  await cluster.start(1, 2, 3);
-  const warnings: string[] = [];
-  const logger = warningLogger((line) => warnings.push(line));
-  await using client = await connect({ brokers: [balancer.address], logger });
-  await client.admin().createTopic({ name: 't', partitionCount: 3 });
-  await client.admin().createQueue('q', { topics: ['t'] });
-  const done = new Set();
-  void client.queue('q').run(({ partition }) => void done.add(partition));
-  await until('it warns', () =>
-    warnings.some((line) => line.includes('too old to share an address')),
-  );
-  for (const [id, node] of cluster.nodes) {
-    await node.stop();
-    node.program = undefined;
-    await cluster.bringBack(id, client);
-  }
-  await client
-    .producer()
-    .sendBatch([0, 1, 2].map((partition) => ({ topic: 't', partition, value: 'x' })));
-  await until('it has all jobs', () => done.size === 3);
 });
 
 test('the relay carries thousands of streams, outlasts their resets, and takes large messages', async () => {

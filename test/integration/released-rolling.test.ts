@@ -1,13 +1,13 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { connect } from '../../src/client/main.ts';
-import { NEWEST_LEVEL } from '../../src/model/features.ts';
+import { type Client, connect } from '../../src/client/main.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
 import { valuesOf } from '../support/every-feature.ts';
 import { root } from '../support/examples.ts';
-import { finished, varveWith } from '../support/processes.ts';
+import { finished, TemporaryFolder, varveWith } from '../support/processes.ts';
 import { releasedClient, releasedProgram } from '../support/released-program.ts';
+import { finishUpgrade } from './frozen-data.ts';
 
 const IDS = [1, 2, 3];
 
@@ -48,100 +48,135 @@ function secure(folder: string) {
   };
 }
 
-const plain = () => ({ options: [], flags: [], asAdmin: {}, asShop: {}, configs: {} });
+/** Sends to each partition of `t` with all its clients, until it ends. */
+class Load implements AsyncDisposable {
+  readonly #producers = [];
+  readonly #sent: string[] = [];
+  readonly #failures: unknown[] = [];
+  #rounds = 0;
+  #isOver = false;
+  readonly #sending = this.#send();
 
-test.for([
-  ['d656a34e', 6, plain],
-  ['458f3644', 7, secure],
-])(
-  'a rolling upgrade from release %s, and a rollback before the level is raised, fail no send',
-  {
-    timeout: 300_000,
-  },
-  async ([release, level, setUp]) => {
-    await using cluster = await ClusterProcesses.prepared(IDS);
-    const { options, flags, asAdmin, asShop, configs } = setUp(cluster.folder.path);
-    const released = releasedProgram(cluster.folder.path, release);
-    for (const id of IDS) (await cluster.add(id, ...LONG_SESSIONS, ...options)).program = released;
-    for (const node of cluster.nodes.values()) node.kafkaAddress = '';
-    await cluster.start(...IDS);
-    const brokers = IDS.map((id) => cluster.node(id).address);
-    await using older = await releasedClient(cluster.folder.path).connect({ brokers, ...asShop });
-    await using newer = await connect({ brokers, ...asAdmin });
-    await older.admin().createTopic({ name: 't', partitionCount: 3 });
-    await newer.admin().alterConfigs([{ name: 't', set: configs }]);
-    await expect
-      .poll(() => newer.admin().checkHealth(), { timeout: 30_000 })
-      .toMatchObject({ isHealthy: true, problems: [] });
+  add(client: Client): void {
+    this.#producers.push(client.producer({ value: 'string' }));
+  }
 
-    const sent = [];
-    const failures = [];
-    let rounds = 0;
-    let isOver = false;
-    const producers = [older, newer].map((client) => client.producer({ value: 'string' }));
-    const sendToAll = (producer, who) =>
+  async goOn(): Promise<void> {
+    const before = this.#rounds;
+    await until('more records are stored', () => this.#rounds > before + 5);
+  }
+
+  /** Ends it. No send has failed, and each record is there once. */
+  async expectStored(client: Client): Promise<void> {
+    await this[Symbol.asyncDispose]();
+    expect(this.#failures).toEqual([]);
+    expect((await valuesOf(client, 't')).sort()).toEqual(this.#sent.sort());
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isOver = true;
+    await this.#sending;
+  }
+
+  async #send(): Promise<void> {
+    const sendToAll = (producer, who: number) =>
       [0, 1, 2].map((partition) => {
-        const value = `${who} ${partition} ${rounds}`;
-        sent.push(value);
+        const value = `${who} ${partition} ${this.#rounds}`;
+        this.#sent.push(value);
         return producer
           .send({ topic: 't', partition, value })
-          .catch((error) => failures.push(error));
+          .catch((error) => this.#failures.push(error));
       });
-    const sending = (async () => {
-      for (; !isOver; rounds++) await Promise.all([sleep(10), ...producers.flatMap(sendToAll)]);
-    })();
+    for (; !this.#isOver; this.#rounds++)
+      await Promise.all([sleep(10), ...this.#producers.flatMap(sendToAll)]);
+  }
+}
 
-    // As the manual says. The election lets each version lead followers of the other.
-    const roll = async (program, ids = IDS) => {
-      for (const id of ids) {
-        expect(await cluster.node(id).stop()).toBe(0);
-        cluster.node(id).program = program;
-        await cluster.start(id);
-        await until(
-          'it is healthy',
-          async () => (await cluster.try(id, 'cluster', 'health', ...flags)).code === 0,
-        );
-        await newer.admin().electLeaders();
-        const before = rounds;
-        await until('more records are stored', () => rounds > before + 5);
-      }
-    };
-    try {
-      await roll(undefined);
-      await roll(released);
-      await roll(undefined);
-      expect(await newer.admin().upgradeCluster()).toEqual({
-        previousVersion: level,
-        metadataVersion: NEWEST_LEVEL,
-      });
-      await roll(undefined, [1]);
-    } finally {
-      isOver = true;
-      await sending;
+/** Restarts nodes as the manual says. The election lets each version lead followers of the other. */
+const roller =
+  (cluster: ClusterProcesses, client: Client, load: Load) =>
+  async (program: string | undefined, ids = IDS) => {
+    for (const id of ids) {
+      expect(await cluster.node(id).stop()).toBe(0);
+      cluster.node(id).program = program;
+      await cluster.start(id);
+      await until('it is healthy', async () => (await client.admin().checkHealth()).isHealthy);
+      await client.admin().electLeaders();
+      await load.goOn();
     }
-    expect(failures).toEqual([]);
-    if (setUp === secure) {
-      const { partitions } = await newer.admin().describeTiers();
-      expect(partitions.map(({ evictedTo }) => evictedTo > 0)).toEqual([true, true, true]);
-    }
-    expect((await valuesOf(newer, 't')).sort()).toEqual(sent.sort());
-    const health = varveWith(
-      {},
-      ['cluster', 'health', '--brokers', brokers[0], ...flags],
-      released,
-    );
-    expect(await finished(health)).toMatchObject({ code: 0 });
+  };
 
-    const backup = ['backup', 'create', `${cluster.folder.path}/backup`, '--brokers', brokers[0]];
-    expect(await finished(varveWith({}, [...backup, ...flags], released))).toMatchObject({
-      code: 0,
-    });
+const SLOW = { timeout: 300_000 };
 
-    await cluster.node(1).stop();
-    cluster.node(1).program = released;
-    await expect(cluster.start(1)).rejects.toThrow('a newer version of varve');
-    cluster.node(1).program = undefined;
-    await cluster.bringBack(1, newer);
-    expect((await valuesOf(newer, 't')).sort()).toEqual(sent.sort());
-  },
-);
+test('a rolling upgrade from the last release, and a rollback, fail no send', SLOW, async () => {
+  await using cluster = await ClusterProcesses.prepared(IDS);
+  const { options, flags, asAdmin, asShop, configs } = secure(cluster.folder.path);
+  const released = releasedProgram(cluster.folder.path);
+  for (const id of IDS) (await cluster.add(id, ...LONG_SESSIONS, ...options)).program = released;
+  for (const node of cluster.nodes.values()) node.kafkaAddress = '';
+  await cluster.start(...IDS);
+  const brokers = IDS.map((id) => cluster.node(id).address);
+  await using older = await releasedClient(cluster.folder.path).connect({ brokers, ...asShop });
+  await using newer = await connect({ brokers, ...asAdmin });
+  await older.admin().createTopic({ name: 't', partitionCount: 3 });
+  await newer.admin().alterConfigs([{ name: 't', set: configs }]);
+  await expect
+    .poll(() => newer.admin().checkHealth())
+    .toMatchObject({ isHealthy: true, problems: [] });
+
+  await using load = new Load();
+  for (const client of [older, newer]) load.add(client);
+  const roll = roller(cluster, newer, load);
+  await roll(undefined);
+  await roll(released);
+  await roll(undefined);
+  await finishUpgrade(newer);
+  await roll(undefined, [1]);
+  await load.expectStored(newer);
+  const { partitions } = await newer.admin().describeTiers();
+  expect(partitions.map(({ evictedTo }) => evictedTo > 0)).toEqual([true, true, true]);
+  for (const args of [
+    ['cluster', 'health'],
+    ['backup', 'create', `${cluster.folder.path}/backup`],
+  ]) {
+    const child = varveWith({}, [...args, '--brokers', brokers[0], ...flags], released);
+    expect(await finished(child)).toMatchObject({ code: 0 });
+  }
+
+  await cluster.node(1).stop();
+  cluster.node(1).program = released;
+  await expect(cluster.start(1)).rejects.toThrow('a newer version of varve');
+  cluster.node(1).program = undefined;
+  await cluster.bringBack(1, newer);
+  await load.expectStored(newer);
+});
+
+test('the first updated node raises 0.5.0 from level 7 to 8, and no send fails', SLOW, async () => {
+  await using cluster = await ClusterProcesses.prepared(IDS, ...LONG_SESSIONS);
+  using folder = new TemporaryFolder();
+  const [first, released] = [
+    releasedProgram(folder.path, '458f3644'),
+    releasedProgram(cluster.folder.path, '94f43c79'),
+  ];
+  for (const node of cluster.nodes.values()) node.program = first;
+  await cluster.start(...IDS);
+  const brokers = IDS.map((id) => cluster.node(id).address);
+  await using older = await releasedClient(cluster.folder.path).connect({ brokers });
+  const level = async () => (await older.admin().capabilities()).metadataVersions?.level;
+  await older.admin().createTopic({ name: 't', partitionCount: 3 });
+
+  await using load = new Load();
+  load.add(older);
+  const roll = roller(cluster, older, load);
+  await roll(released);
+  expect(await level()).toBe(7);
+  await roll(undefined, [1]);
+  expect(await level()).toBe(8);
+  await using newer = await connect({ brokers });
+  load.add(newer);
+  await roll(released, [1]);
+  await roll(undefined);
+  await finishUpgrade(newer);
+  await load.goOn();
+  await load.expectStored(newer);
+});

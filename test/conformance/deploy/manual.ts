@@ -11,7 +11,7 @@ import { get, owning, succeeds } from './tools.ts';
 
 const FIRST = [1, 2, 3];
 
-/** A cluster of the first release, with one producer that sends through all checks. */
+/** A cluster of the last release, with one producer that sends through all checks. */
 interface Site extends AsyncDisposable {
   readonly cluster: ClusterProcesses;
   readonly client: Client;
@@ -26,7 +26,7 @@ async function prepare(folder: string): Promise<Site> {
   await cluster.start(...FIRST);
   const client = stack.use(await cluster.connect());
   const load = new SteadyLoad(client, 'NAME');
-  await load.begin({}, 1);
+  await load.begin();
   return owning(stack, { cluster, client, load });
 }
 
@@ -71,16 +71,11 @@ export const manualSuite: Suite<Site> = {
   name: 'operations manual',
   prepare,
   checks: {
-    'upgrade from the first release, node by node': async (site) => {
+    'upgrade from the last release, node by node': async (site) => {
       await restartEach(site);
       await enterShown(site, 'varve cluster upgrade');
-      await enterShown(site, 'varve topic alter NAME --replication-factor 3');
-      await until('there are three copies', async () => {
-        const { partitions } = await site.client.admin().describeTopic('NAME');
-        return partitions.every(({ isrIds }) => isrIds.length === 3);
-      });
     },
-    'restart node by node, with three replicas': restartEach,
+    'restart node by node': restartEach,
     'replace a disk': async (site) => {
       await site.cluster.node(3).kill();
       rmSync(site.cluster.dataDir(3), { recursive: true });

@@ -1,6 +1,8 @@
 import { match, rejects, strictEqual } from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { type Client, connect } from '../../../../src/client/main.ts';
+import { LOWEST_LEVEL, NEWEST_LEVEL } from '../../../../src/model/features.ts';
+import { giveReleased } from '../../../integration/directory-content.ts';
 import {
   ClusterProcesses,
   LONG_SESSIONS,
@@ -8,7 +10,6 @@ import {
   within,
 } from '../../../support/cluster-processes.ts';
 import { metric } from '../../../support/processes.ts';
-import { startOnReleasedData } from '../../../support/released-program.ts';
 import type { Suite } from '../../check.ts';
 import { execute } from '../../command.ts';
 import { pythonEnvironment } from '../../python-environment.ts';
@@ -135,7 +136,8 @@ export const clusterSuite: Suite<Prepared> = {
       await using lone = ClusterProcesses.alone();
       const node = lone.node(1);
       node.kafkaAddress = '127.0.0.1:0';
-      await startOnReleasedData(node, lone.folder.path);
+      giveReleased(lone, 'clean');
+      await node.start();
       const tools = new KafkaTools(classPath, node.kafkaAddress);
       const level = async (): Promise<string | undefined> => {
         const told = await tools.run('kafka-features', 'describe');
@@ -144,20 +146,24 @@ export const clusterSuite: Suite<Prepared> = {
       const to = (name: string, ...more: readonly string[]): readonly string[] => [
         ...['--feature', name, ...more],
       ];
-      strictEqual(await level(), '2');
-      await tools.run('kafka-features', 'upgrade', ...to(`${FEATURE}=4`, '--dry-run'));
-      strictEqual(await level(), '2');
-      await tools.run('kafka-features', 'upgrade', ...to(`${FEATURE}=4`));
-      strictEqual(await level(), '4');
+      strictEqual(await level(), `${LOWEST_LEVEL}`);
+      await tools.run(
+        'kafka-features',
+        'upgrade',
+        ...to(`${FEATURE}=${NEWEST_LEVEL}`, '--dry-run'),
+      );
+      strictEqual(await level(), `${LOWEST_LEVEL}`);
+      await tools.run('kafka-features', 'upgrade', ...to(`${FEATURE}=${NEWEST_LEVEL}`));
+      strictEqual(await level(), `${NEWEST_LEVEL}`);
       await rejects(
-        tools.run('kafka-features', 'downgrade', ...to(`${FEATURE}=2`)),
+        tools.run('kafka-features', 'downgrade', ...to(`${FEATURE}=${LOWEST_LEVEL}`)),
         /cannot go back to a lower level/,
       );
       await rejects(
         tools.run('kafka-features', 'upgrade', '--release-version', '4.0'),
         /there is varve\.metadata\.version, whose levels are not those of a Kafka/,
       );
-      strictEqual(await level(), '4');
+      strictEqual(await level(), `${NEWEST_LEVEL}`);
     },
 
     'the Java consumer reads from a replica in its rack, and from the leader when that dies': ({

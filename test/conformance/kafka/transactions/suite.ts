@@ -8,13 +8,7 @@ import { javaTools } from '../java-clients.ts';
 import { copiesOnce } from './copier.ts';
 import { frameworkChecks } from './frameworks/checks.ts';
 import { TransactionScene } from './scene.ts';
-import {
-  decoderReads,
-  oldClusterRefuses,
-  toolAbortsHanging,
-  toolShowsAndEnds,
-  wideCommits,
-} from './tool-checks.ts';
+import { decoderReads, toolAbortsHanging, toolShowsAndEnds, wideCommits } from './tool-checks.ts';
 
 /** What the table of the clients shows on one broker. */
 const story = (client: Client) => async (prepared: TransactionScene) => {
@@ -38,7 +32,6 @@ export const transactionSuite: Suite<TransactionScene> = {
     [TOOL]: toolShowsAndEnds,
     'kafka-transactions finds a hanging transaction, and aborts it': toolAbortsHanging,
     "Kafka's decoder reads __transaction_state": decoderReads,
-    'before its upgrade a cluster tells Java and librdkafka at once what to do': oldClusterRefuses,
   },
 };
 

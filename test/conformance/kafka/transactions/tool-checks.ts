@@ -1,24 +1,17 @@
 import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from 'node:assert/strict';
 import { readdirSync, rmSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { ClusterProcesses, until } from '../../../support/cluster-processes.ts';
-import { startOnReleasedData } from '../../../support/released-program.ts';
+import { until } from '../../../support/cluster-processes.ts';
 import { execute } from '../../command.ts';
-import type { Client } from '../client.ts';
 import { transcript } from '../cluster/kafka-tool.ts';
 import { JVM_FLAGS } from '../disk/java-programs.ts';
 import { GroupProgram } from '../groups/group-program.ts';
-import { javaClients } from '../java-clients.ts';
 import { confluentKafka } from '../python-clients.ts';
 import { CommittedReader, kafkaClassPath, numbers, TransactionScene } from './scene.ts';
 
 /** A producer whose topic and transactional id have one name. */
-async function producerAt(
-  server: string,
-  name: string,
-  { prepare }: Client,
-): Promise<GroupProgram> {
-  return new GroupProgram(await prepare(), {
+async function producerAt(server: string, name: string): Promise<GroupProgram> {
+  return new GroupProgram(await confluentKafka.prepare(), {
     server,
     groupId: name,
     topic: name,
@@ -28,7 +21,7 @@ async function producerAt(
 
 async function openTransaction(scene: TransactionScene, name: string): Promise<GroupProgram> {
   await scene.createTopics(name);
-  const producer = await producerAt(scene.servers, name, confluentKafka);
+  const producer = await producerAt(scene.servers, name);
   await producer.ask('begin');
   await producer.ask('send', { partition: 0, value: 'open' });
   return producer;
@@ -96,7 +89,7 @@ export async function wideCommits(scene: TransactionScene): Promise<void> {
   const [name, values] = ['wide', numbers(60)];
   await scene.client.admin().createTopic({ name, partitionCount: values.length });
   await using reader = new CommittedReader(scene.servers, name);
-  using producer = await producerAt(scene.servers, name, confluentKafka);
+  using producer = await producerAt(scene.servers, name);
   await producer.ask('begin');
   for (const value of values) await producer.ask('send', { partition: Number(value), value });
   await producer.ask('end', { commits: true });
@@ -126,16 +119,4 @@ export async function decoderReads(scene: TransactionScene): Promise<void> {
   const states = lines.map((line) => Number(/"transactionStatus":(\d)/.exec(line)?.[1]));
   deepStrictEqual(states, [0, 1, 2, 4], 'Empty, Ongoing, PrepareCommit and CompleteCommit');
   ok(lines[1]!.includes('"topic":"decoded","partitionIds":[0]'), lines[1]);
-}
-
-export async function oldClusterRefuses(): Promise<void> {
-  await using lone = ClusterProcesses.alone();
-  const node = lone.node(1);
-  node.kafkaAddress = '127.0.0.1:0';
-  await startOnReleasedData(node, lone.folder.path);
-  for (const client of [javaClients, confluentKafka]) {
-    using producer = await producerAt(node.kafkaAddress, 'early', client);
-    // After a time-out their errors have no such text.
-    await rejects(producer.ask('begin'), /transactions need metadata.version 5; update all nodes/);
-  }
 }

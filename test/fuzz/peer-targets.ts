@@ -46,6 +46,7 @@ const hello: PeerFrame = {
   kind: 'hello',
   hello: {
     protocolVersion: 1,
+    newestLevel: 9,
     clusterId: 'c',
     from: member,
     to: member,

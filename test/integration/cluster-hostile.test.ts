@@ -111,6 +111,7 @@ test('what is not from a peer is refused with a line, and disturbs nobody', asyn
 
   const good: Hello = {
     protocolVersion: PROTOCOL_VERSION,
+    newestLevel: 9,
     clusterId,
     address: '',
     processId: '',

@@ -73,6 +73,7 @@ const messages: { readonly [Kind in RaftMessage['kind']]: fc.Arbitrary<RaftMessa
 const hello = fc
   .record({
     protocolVersion: fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 }),
+    newestLevel: fc.nat(99),
     clusterId: text,
     from: member,
     to: member,

@@ -88,6 +88,7 @@ class Stranger {
           kind: 'hello',
           hello: {
             protocolVersion,
+            newestLevel: 9,
             clusterId,
             from,
             to: target,

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import { SurvivingNode } from '../../src/server/storage/quorum-recovery.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { effort } from '../support/effort.ts';
-import { atLevel } from '../support/older-level.ts';
 import { firstSeed } from '../support/property-seed.ts';
 import { DATA_DIR, hostOf, ServerCluster } from '../support/server-cluster.ts';
 
@@ -14,7 +13,7 @@ const RESTORED = [1, 2];
  * off. Raft promises nothing then. The third must still keep what it knows to be committed.
  * Returns whether it was the hardest case: their only snapshot ends exactly where its log does.
  */
-async function restoreMajority(seed: number, mayRestart = true): Promise<boolean> {
+async function restoreMajority(seed: number): Promise<boolean> {
   const random = new SimulatedRandom(seed);
   const cluster = await ServerCluster.started(seed);
   const settings = { 'metadata.snapshot.interval.entries': random.pick(['3', '10000']) };
@@ -37,7 +36,7 @@ async function restoreMajority(seed: number, mayRestart = true): Promise<boolean
   await cluster.pass(500);
   const end = cluster.node(3).server.broker.services.replicas.image.position - 1;
   // A leader that has restarted has only its snapshot for a follower that is behind.
-  const isRestarted = random.chance(0.5) && mayRestart;
+  const isRestarted = random.chance(0.5);
   const snapshots = cluster.node(1).log.flatMap(({ fields }) => fields.lastIndex ?? []);
   if (isRestarted) await restart(RESTORED);
   cluster.wires.mend();
@@ -64,10 +63,4 @@ test('a node refuses voters that were restored from a backup, and says why', asy
     expect(seed, 'the hardest case occurs').toBeLessThan(firstSeed + SEEDS + 100);
     if (await restoreMajority(seed)) hasHardest = true;
   }
-});
-
-// Without running checksums, a node can compare only the entries that the others still have.
-test('at metadata.version 7 it does so while they have their newest entries', async () => {
-  for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++)
-    await atLevel(7, () => restoreMajority(seed, false));
 });

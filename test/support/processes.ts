@@ -149,6 +149,11 @@ export class BrokerProcess implements AsyncDisposable {
     return this.#child?.pid ?? -1;
   }
 
+  /** Whether the process has ended by itself. */
+  get hasExited(): boolean {
+    return typeof this.#child?.exitCode === 'number';
+  }
+
   /** Resolves when the broker is ready. */
   async start(): Promise<void> {
     this.#log = '';

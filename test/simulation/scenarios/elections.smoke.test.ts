@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { NEWEST_LEVEL, supportedFeatures } from '../../../src/model/features.ts';
 import { DATA_DIR, hostOf } from '../../support/server-cluster.ts';
 import { PARTITION, REPLICAS, written } from './one-partition.ts';
 
@@ -35,16 +34,13 @@ test('a clean stop does not count as a check', async () => {
   expect(await values()).toBeUndefined();
 });
 
-test.for([6, 7])(
-  'at level %i an unclean election ends the wait of a lone replica',
-  async (level) => {
-    const { crash, electUnclean, values } = await waiting({ level });
-    await crash(3);
-    expect(await electUnclean()).toBeUndefined();
-    expect(await values()).toEqual(['first']);
-    expect(await electUnclean()).toBe('ELECTION_NOT_NEEDED');
-  },
-);
+test('an unclean election ends the wait of a lone replica', async () => {
+  const { crash, electUnclean, values } = await waiting();
+  await crash(3);
+  expect(await electUnclean()).toBeUndefined();
+  expect(await values()).toEqual(['first']);
+  expect(await electUnclean()).toBe('ELECTION_NOT_NEEDED');
+});
 
 test('an unclean election leaves an event, and never fails in silence', async () => {
   const { cluster, admin, electUnclean } = await waiting();
@@ -202,14 +198,10 @@ test('logs whose records are all deleted beat a stale one with records that were
   expect([await values(), await problems()]).toEqual([['third'], []]);
 });
 
-test.for([
-  ['a follower', 6],
-  ['a follower', 7],
-  ['an older disk', 7],
-])(
-  '%s at level %i brings back no log start from before an unclean election',
-  async ([who, level]) => {
-    const world = await written({ level });
+test.for(['a follower', 'an older disk'])(
+  '%s brings back no log start from before an unclean election',
+  async (who) => {
+    const world = await written();
     const { cluster, admin, crash, start, send, snapshot, electUnclean, values } = world;
     await crash(3);
     for (const value of ['a', 'b']) await send(value);
@@ -329,18 +321,4 @@ test('replicas that join a lone leader get its marker, and keep their offsets', 
   await cluster.run(admin.deleteRecords([{ ...PARTITION, beforeOffset: 1 }]));
   await crash(3);
   expect(replica(1).log.logEndOffset).toBe(1);
-});
-
-test('an upgrade protects idle partitions at once', async () => {
-  const { cluster, admin, start, settle, replica } = await written({ level: 6 });
-  Object.assign(supportedFeatures[0], { max: NEWEST_LEVEL });
-  for (const id of [4, ...REPLICAS]) {
-    await cluster.stop(id);
-    await start(id);
-  }
-  expect(replica(3).log.markerEpoch).toBeUndefined();
-  await cluster.run(admin.upgradeCluster());
-  await settle();
-  expect(replica(3).log.markerEpoch).toBe(replica(1).leaderEpoch);
-  expect(replica(3).follower.protectedFrom).toBe(0);
 });

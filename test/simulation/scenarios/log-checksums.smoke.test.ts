@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { openClient } from '../../../src/client/client.ts';
-import { NEWEST_LEVEL, supportedFeatures } from '../../../src/model/features.ts';
+import { LOWEST_LEVEL, NEWEST_LEVEL, supportedFeatures } from '../../../src/model/features.ts';
 import { RaftLog } from '../../../src/raft/raft-log.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 
@@ -11,7 +11,7 @@ test('all nodes have the same checksums after an upgrade, snapshots, restarts an
     contradicts.mockRestore();
     setLevel(NEWEST_LEVEL);
   });
-  setLevel(7);
+  setLevel(LOWEST_LEVEL);
   const cluster = new ServerCluster(1, [1, 2, 3]);
   const settings = { 'metadata.snapshot.interval.entries': '10' };
   const start = async (...ids) => {

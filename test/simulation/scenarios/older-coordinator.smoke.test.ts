@@ -1,19 +1,14 @@
 import { expect, test } from 'vitest';
 import { openClient } from '../../../src/client/client.ts';
-import { NEWEST_LEVEL, supportedFeatures } from '../../../src/model/features.ts';
 import { SurvivingNode } from '../../../src/server/storage/quorum-recovery.ts';
 import { DATA_DIR, hostOf } from '../../support/server-cluster.ts';
 import { written } from './one-partition.ts';
 
 /** The coordinator is on nodes 1 and 2, and the topic on node 3. */
-async function setUp(level = 7) {
-  const world = await written({ level });
+async function setUp() {
+  const world = await written();
   const { cluster, crash, start, settle } = world;
   let { client, admin } = world;
-  if (level < 7) {
-    Object.assign(supportedFeatures[0], { max: NEWEST_LEVEL });
-    for (const id of [1, 2, 3, 4]) await cluster.stop(id).then(() => start(id));
-  }
   const open = () => client.producer({ transactionalId: 'shop', value: 'string' });
   const outcome = (promise) =>
     promise.then(
@@ -31,7 +26,6 @@ async function setUp(level = 7) {
   await world.move(3);
   // A commit that first went to a node that has crashed would have an unknown outcome.
   await cluster.run(admin.electLeaders([]));
-  if (level < 7) await cluster.run(admin.upgradeCluster()).then(settle);
   return {
     ...world,
     producer,
@@ -113,24 +107,17 @@ test('a decision that comes back does not commit the next transaction', async ()
   );
 });
 
-test.for([
-  [6, true],
-  [6, false],
-  [7, false],
-])(
-  'a new producer gets no lost epoch of an id from level %i; recovery: %s',
-  async ([level, recovers]) => {
-    const world = await setUp(level);
-    const rollBack = world.snapshot(2);
-    await world.begin(world.open(), 'x');
-    await world.lose(rollBack);
-    await world.abortHanging();
-    if (recovers) await world.recover();
-    expect([await world.commit(world.open(), 'new'), ...(await world.committed())].join()).toBe(
-      'ok,kept,new',
-    );
-  },
-);
+test.for([true, false])('a new producer gets no lost epoch; recovery: %s', async (recovers) => {
+  const world = await setUp();
+  const rollBack = world.snapshot(2);
+  await world.begin(world.open(), 'x');
+  await world.lose(rollBack);
+  await world.abortHanging();
+  if (recovers) await world.recover();
+  expect([await world.commit(world.open(), 'new'), ...(await world.committed())].join()).toBe(
+    'ok,kept,new',
+  );
+});
 
 test('the only producer recovers when its new id is lost, too', async () => {
   const world = await setUp();

@@ -1,6 +1,4 @@
-import { onTestFinished } from 'vitest';
 import { openClient } from '../../../src/client/client.ts';
-import { NEWEST_LEVEL, supportedFeatures } from '../../../src/model/features.ts';
 import { DATA_DIR, hostOf, ServerCluster } from '../../support/server-cluster.ts';
 import { snapshotLogs } from '../cluster/older-disk.ts';
 import { rotFile } from '../env/bit-rot.ts';
@@ -12,10 +10,7 @@ export const PARTITION = { topic: 't', partition: 0 };
  * A partition with the record `first` on nodes 1, 2 and 3, led by node 1. By default node 4 is the
  * only voter, so that the metadata follow each step.
  */
-export async function written({ voters = [4], configs = {}, level = NEWEST_LEVEL } = {}) {
-  // A new cluster begins at the highest level that its nodes know.
-  Object.assign(supportedFeatures[0], { max: level });
-  onTestFinished(() => void Object.assign(supportedFeatures[0], { max: NEWEST_LEVEL }));
+export async function written({ voters = [4], configs = {} } = {}) {
   const cluster = new ServerCluster(1, voters);
   const ids = [...new Set([...voters, ...REPLICAS])];
   const settle = () => cluster.pass(3_000);

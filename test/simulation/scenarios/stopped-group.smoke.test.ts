@@ -99,8 +99,8 @@ test.each([true, false])(
   },
 );
 
-test.for([5, 7])('at level %i a wrong epoch of a Kafka client rewinds nothing', async (level) => {
-  const { cluster, client, crash, start, send } = await written({ level });
+test('a wrong epoch of a Kafka client rewinds nothing', async () => {
+  const { cluster, client, crash, start, send } = await written();
   await crash(1);
   await start(1);
   for (const value of ['read', 'unread']) await send(value);

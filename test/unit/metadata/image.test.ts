@@ -226,14 +226,6 @@ test('levels of features rise, and a broker is changed in its newest incarnation
   );
 });
 
-test('nothing is written that a node of an older version could not read', () => {
-  const at = (level: number) =>
-    replay(emptyImage, { type: 'feature-level', name: 'metadata.version', level }, 0);
-  const record = { type: 'topic-default', key: 'min.insync.replicas', value: '2' } as const;
-  expect(() => replay(at(2), record, 1)).toThrow('every node that may be in the cluster');
-  expect(replay(at(3), record, 1).topicDefaults.size).toBe(1);
-});
-
 test('records that are replayed together give the same image, and leave older ones alone', () => {
   const before = replayAll(emptyImage, [cluster, topicA, partition()], 0);
   const change = (index) => ({

@@ -12,9 +12,9 @@ import { emptyImage, replay } from '../../../../src/metadata/image.ts';
 import { aclText } from '../../../../src/model/acl.ts';
 import { aclsOf } from '../../../../src/model/grants.ts';
 
-const planAt = (level = 5) =>
+const planAt = () =>
   new ChangePlan(
-    replay(emptyImage, { type: 'feature-level', name: 'metadata.version', level }, 1),
+    replay(emptyImage, { type: 'feature-level', name: 'metadata.version', level: 8 }, 1),
     2,
   );
 const [acl] = aclsOf({ user: 'ann', operation: 'Read', topic: 'ab' });
@@ -154,9 +154,4 @@ test('a revision of the access file is applied once, so a deleted user stays del
   alterUsers(plan, [user({ passwords: [], removeAll: true })]);
   expect([apply(1), plan.image.access.users.size]).toEqual([false, 0]);
   expect([apply(2), plan.image.access.users.size]).toEqual([true, 1]);
-});
-
-test('a cluster with older nodes takes no users, ACLs or quotas', () => {
-  for (const change of [createAcls, deleteAcls, alterUsers, alterQuotas])
-    expect(() => change(planAt(4), [])).toThrow('varve cluster upgrade');
 });

@@ -55,15 +55,15 @@ test('the node that decides learns the caller, whichever node was asked', async 
   expect(callers()).toMatchObject([alice, alice, { principal: nodeCaller.principal }]);
 });
 
-test('the requests of an older node are anonymous', async () => {
+test('a request that names no caller is anonymous', async () => {
   const { cluster, leader } = await withBroker();
-  const { path, request: older } = controllerMethods.createTopics;
+  const { path, request: codec } = controllerMethods.createTopics;
   const args = [[newTopic('a')], false];
   const callers = watchCallers();
   const table = new HandlerTable();
   serveController(table, { controller: leader.controller, quorum: leader.admin });
   const { signal } = new AbortController();
-  await cluster.run(table.unary.get(path)!(older.encode(args), { peer: 'node 2', signal }));
+  await cluster.run(table.unary.get(path)!(codec.encode(args), { peer: 'node 2', signal }));
   expect(callers()).toEqual([{ principal: 'User:ANONYMOUS', clientId: '', host: '', signal }]);
   expect(topicsOf(leader)).toEqual(['a']);
 });

@@ -3,7 +3,6 @@ import { ChangePlan } from '../../../../src/controller/change-plan.ts';
 import { changeIsr } from '../../../../src/controller/partitions/change-isr.ts';
 import { reassignPartitions } from '../../../../src/controller/partitions/reassign-partitions.ts';
 import { createPartitions } from '../../../../src/controller/topics/change-topics.ts';
-import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { nodeId } from '../../../../src/model/ids.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
@@ -167,21 +166,6 @@ test('a drained broker leaves each partition to another in its place', () => {
   expect(show(2)).toBe('2 of [2,3] +[] -[] in sync [2,3]');
   // What is on its way already is not moved again.
   expect(drain(1)).toEqual([]);
-});
-
-test('nothing moves while released nodes may be there that cannot read of moves', () => {
-  const { made, move, factor, drain } = cluster([1]);
-  const features = made.image.features.set(METADATA_VERSION, 2);
-  made.image = { ...made.image, features };
-  const { image } = made;
-  const moved = [move(0, 2), ...factor(1), ...drain(1)];
-  expect(moved.map(({ error }) => error?.error.name)).toEqual(
-    Array(3).fill('INVALID_UPDATE_VERSION'),
-  );
-  expect(moved[0].error.detail).toBe(
-    't-0 cannot move yet: a move needs metadata.version 3; update all nodes, then run "varve cluster upgrade"',
-  );
-  expect(made.image).toBe(image);
 });
 
 test('what cannot be says why and changes nothing', () => {

@@ -2,7 +2,6 @@ import { beforeEach, expect, test } from 'vitest';
 import { replaceBroker } from '../../../../src/controller/brokers/replace-broker.ts';
 import { ChangePlan } from '../../../../src/controller/change-plan.ts';
 import { recreatePartition } from '../../../../src/controller/partitions/recreate-partition.ts';
-import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { nodeId } from '../../../../src/model/ids.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
@@ -51,13 +50,6 @@ test('nothing is given up that is led, or that a replica in service has some of'
   cluster.register(2, 'again');
   expect(partition(2)).toMatchObject({ isr: [4], leader: null });
   expect(() => begin(2)).toThrow('save them with "varve partition elect t 2 --unclean"');
-});
-
-test('nothing is recreated elsewhere while released nodes may be there that cannot read of it', () => {
-  cluster.fence(4);
-  const features = cluster.image.features.set(METADATA_VERSION, 2);
-  cluster.image = { ...cluster.image, features };
-  expect(() => begin(0)).toThrow('t-0 cannot move yet: a move needs');
 });
 
 test('a broker in service whose only copy is damaged gives the partition away', () => {

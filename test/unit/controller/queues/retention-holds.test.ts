@@ -1,8 +1,4 @@
 import { expect, test } from 'vitest';
-import { ChangePlan } from '../../../../src/controller/change-plan.ts';
-import { planConsequences } from '../../../../src/controller/consequences.ts';
-import { emptyImage, replayAll } from '../../../../src/metadata/image.ts';
-import { aclsOf } from '../../../../src/model/grants.ts';
 import { recordingLogger } from '../../../support/recording-logger.ts';
 import { passwordOf, securedWorld } from '../../../support/secured-world.ts';
 
@@ -89,27 +85,4 @@ test('the owner of a topic sees what holds it, and lifts that for good', async (
   await run(a.createQueue('a.q', { topics: ['b.visits'] }));
   expect(await isHeld()).toBe(false);
   expect(await run(b.listRetentionHolds())).toEqual([]);
-});
-
-test('the upgrade takes a hold for that of an admin if nobody else may create its queue', () => {
-  const level = (level) => ({ type: 'feature-level', name: 'metadata.version', level });
-  const queue = (name) => ({
-    type: 'queue',
-    name,
-    topics: ['t'],
-    deadLetters: 'd',
-    holdRetention: true,
-  });
-  const grants = [
-    { user: 'ops', admin: true },
-    { user: 'a', operation: 'All', group: 'a.*' },
-  ];
-  const acls = grants.flatMap(aclsOf).map((acl) => ({ type: 'acl', ...acl }));
-  const before = replayAll(emptyImage, [level(5), ...acls, queue('a.q'), queue('audit')], 0);
-  const plan = new ChangePlan(before, 1);
-  plan.addWithoutLimit([level(6)]);
-  planConsequences(plan, before, { config: {} });
-  expect(plan.records.slice(1)).toMatchObject([
-    { name: 'audit', holds: { byAdmin: ['t'], ended: [] } },
-  ]);
 });

@@ -73,12 +73,10 @@ test.each([
   expect(await run(client.admin().describeBrokerConfigs())).toEqual(before);
 });
 
-test('before the upgrade nothing can be set, and to delete what is not set succeeds', () => {
+test('to delete what is not set succeeds', () => {
   const plan = new ChangePlan(emptyImage, 0);
-  const [set, deleted] = alterBrokerConfigs(plan, [
-    { name: '', set: { [RATE]: '5' }, unset: [] },
+  const [deleted] = alterBrokerConfigs(plan, [
     { name: '', operations: [{ key: 'other.throttle', operation: 'delete', value: null }] },
   ]);
-  expect(set.error.detail).toContain('varve cluster upgrade');
   expect([deleted.error, plan.records]).toEqual([undefined, []]);
 });

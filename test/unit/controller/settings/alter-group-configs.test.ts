@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { ChangePlan } from '../../../../src/controller/change-plan.ts';
 import { alterGroupConfigs } from '../../../../src/controller/settings/alter-group-configs.ts';
-import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 import { ConnectionWorld } from '../../kafka/connection-world.ts';
 import { told } from '../started-controller.ts';
@@ -70,16 +69,14 @@ test('members of that group alone time out by its setting, and get a heartbeat i
   expect(described.map(({ members }) => members.length)).toEqual([0, 1]);
 });
 
-test('what cannot be, and any setting before the upgrade, is refused with the reason', () => {
+test('what cannot be is refused with the reason', () => {
   const { image } = ClusterMetadata.formed();
-  const alter = (name, set, from = image) =>
-    told(alterGroupConfigs(new ChangePlan(from, from.position), [{ name, set, unset: [] }]))[0];
+  const alter = (name, set) =>
+    told(alterGroupConfigs(new ChangePlan(image, image.position), [{ name, set, unset: [] }]))[0];
   expect(alter('g', { 'streams.num.standby.replicas': 'x' })).toContain(
     'a group has no such setting',
   );
   expect(alter('g', { [SESSION]: '5' })).toContain('from 1 s to 30 m');
   expect(alter('g', { [SESSION]: '2s', [HEARTBEAT]: '2s' })).toContain('must be longer');
   expect(alter('', { [SESSION]: '2s' })).toContain('1 to 1024 characters');
-  const older = { ...image, features: image.features.set(METADATA_VERSION, 4) };
-  expect(alter('g', { [SESSION]: '2s' }, older)).toContain('varve cluster upgrade');
 });

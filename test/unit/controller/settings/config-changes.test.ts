@@ -1,18 +1,14 @@
 import { expect, test } from 'vitest';
 import { setting } from '../../../../src/config/setting.ts';
-import { ChangePlan } from '../../../../src/controller/change-plan.ts';
 import {
   type ConfigOperation,
   type ConfigText,
   initialConfigs,
   wantedConfigs,
 } from '../../../../src/controller/settings/config-changes.ts';
-import { alterTopicConfigs } from '../../../../src/controller/topics/change-topics.ts';
 import { TopicConfigRules } from '../../../../src/controller/topics/topic-configs.ts';
 import { topicByName } from '../../../../src/metadata/image.ts';
-import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import type { Refusal } from '../../../../src/model/refusal.ts';
-import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 import { newTopic, started, told } from '../started-controller.ts';
 
 const rules = new TopicConfigRules({
@@ -157,24 +153,4 @@ test('operations and replacements change the topic, or with a fault nothing at a
   expect(controller.image).toBe(before);
   expect(await alter({ replacement: [] })).toBe('a ok');
   expect(configs()).toEqual({});
-});
-
-test('topics are compacted only when all nodes know how, and the refusal says what to do', () => {
-  const cluster = new ClusterMetadata();
-  cluster.write([
-    { type: 'cluster', format: 1, clusterId: 'c', directoryId: 'd' },
-    { type: 'feature-level', name: METADATA_VERSION, level: 3 },
-  ]);
-  cluster.topic('t', [1]);
-  const alter = (policy: string) => {
-    const plan = new ChangePlan(cluster.image, cluster.image.position);
-    const changes = [{ name: 't', set: { 'cleanup.policy': policy }, unset: [] }];
-    return told(alterTopicConfigs(plan, changes, rules));
-  };
-  expect(alter('delete,compact')).toEqual([
-    't INVALID_CONFIG: cleanup.policy: this value needs metadata.version 4; update all nodes, then run "varve cluster upgrade"',
-  ]);
-  expect(alter('delete')).toEqual(['t ok']);
-  cluster.write([{ type: 'feature-level', name: METADATA_VERSION, level: 4 }]);
-  expect(alter('delete,compact')).toEqual(['t ok']);
 });

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { dumpMetadata } from '../../../../src/broker/backup/dump-metadata.ts';
 import {
   emptyImage,
   imageRecords,
@@ -9,11 +8,9 @@ import {
 import {
   decodeMetadataRecord,
   encodeMetadataRecord,
-  levelOf,
 } from '../../../../src/metadata/metadata-record-codec.ts';
 import { nodeCaller } from '../../../../src/model/caller.ts';
 import { brokerSettingImpacts, deletionImpacts } from '../../../../src/operations/assess-impact.ts';
-import { atLevel, upgrade } from '../../../support/older-level.ts';
 import { queueWorld } from '../../../support/queue-world.ts';
 import { backupWorld } from '../../backup/backup-world.ts';
 
@@ -38,28 +35,24 @@ async function settings({ run, admin }, name: string, only?: string) {
   );
 }
 
-test.each([5, 6, 7])(
-  'at level %i, replacing all settings keeps the defaults of each kind',
-  async (level) => {
-    const world = await atLevel(level, queueWorld);
-    await world.run(world.admin.createEventStore('s', { snapshots: true }));
-    for (const name of [LETTERS, '__redrive.q', 's', 's.snapshots']) {
-      const before = await settings(world, name);
-      await replace(world, name, {
-        'max.message.bytes': '5000',
-        'max.compaction.lag.ms': '700000',
-      });
-      await replace(world, name);
-      expect(await settings(world, name)).toEqual(before);
-    }
-    await replace(world, LETTERS, { 'retention.ms': '5' });
-    expect((await settings(world, LETTERS))['retention.ms']).toBe('5');
-    await replace(world, LETTERS);
-    const { image } = servicesOf(world).metadata;
-    expect(topicByName(image, LETTERS).configs.get('retention.ms')).toBe('-1');
-    expect(Math.max(...imageRecords(image).map(levelOf))).toBeLessThanOrEqual(level);
-  },
-);
+test('replacing all settings keeps the defaults of each kind', async () => {
+  const world = await queueWorld();
+  await world.run(world.admin.createEventStore('s', { snapshots: true }));
+  for (const name of [LETTERS, '__redrive.q', 's', 's.snapshots']) {
+    const before = await settings(world, name);
+    await replace(world, name, {
+      'max.message.bytes': '5000',
+      'max.compaction.lag.ms': '700000',
+    });
+    await replace(world, name);
+    expect(await settings(world, name)).toEqual(before);
+  }
+  await replace(world, LETTERS, { 'retention.ms': '5' });
+  expect((await settings(world, LETTERS))['retention.ms']).toBe('5');
+  await replace(world, LETTERS);
+  const { image } = servicesOf(world).metadata;
+  expect(topicByName(image, LETTERS).configs.get('retention.ms')).toBe('-1');
+});
 
 test('a store shows what was declared, also in a snapshot, and stays closed through a replacement', async () => {
   const world = await queueWorld();
@@ -77,52 +70,22 @@ test('a store shows what was declared, also in a snapshot, and stays closed thro
     expect(topicByName(loaded, name)).toEqual(topicByName(image, name));
 });
 
-test.each([5, 6])(
-  'an upgrade from level %i turns stored defaults into kinds, and changes no value',
-  async (level) => {
-    const world = await atLevel(level, queueWorld);
-    const { run, admin } = world;
-    await run(admin.createEventStore('s', { configs: { 'max.compaction.lag.ms': 700_000 } }));
-    await run(admin.createTopic({ name: 'mine', configs: { 'retention.ms': 9 } }));
-    await run(admin.createQueue('r', { topics: ['t'], deadLetters: 'mine' }));
-    await run(admin.deleteQueue('q'));
-    const all = async (only?: string) => [
-      await settings(world, 's', only),
-      await settings(world, 'mine', only),
-      await settings(world, LETTERS, only),
-    ];
-    const before = (await all()).map(
-      ({ 'errors.deadletterqueue.group.enable': _, ...rest }) => rest,
-    );
-    await upgrade(world);
-    expect(await all()).toMatchObject(before);
-    expect(await all('topic')).toEqual([
-      { 'key.index': 'events', 'max.compaction.lag.ms': '700000' },
-      { 'retention.ms': '9' },
-      {},
-    ]);
-  },
-);
-
-test.each([6, 7])(
-  'dead letters of level %i keep their kind without their queue, and under another name',
-  async (level) => {
-    const world = await atLevel(level, backupWorld);
-    const { run, admin } = world;
-    await run(admin.createTopic({ name: 'jobs' }));
-    await run(admin.createQueue('q', { topics: ['jobs'] }));
-    const before = await settings(world, LETTERS);
-    await run(admin.deleteQueue('q'));
-    await replace(world, LETTERS);
-    await world.backUp();
-    const other = await atLevel(level === 6 ? 7 : 6, () => world.another());
-    for (const target of [world, other]) {
-      await target.restore({ topic: LETTERS, as: 'copy' });
-      await replace(target, 'copy');
-      expect(await settings(target, 'copy')).toEqual(before);
-    }
-  },
-);
+test('dead letters keep their kind without their queue, and under another name', async () => {
+  const world = await backupWorld();
+  const { run, admin } = world;
+  await run(admin.createTopic({ name: 'jobs' }));
+  await run(admin.createQueue('q', { topics: ['jobs'] }));
+  const before = await settings(world, LETTERS);
+  await run(admin.deleteQueue('q'));
+  await replace(world, LETTERS);
+  await world.backUp();
+  const other = await world.another();
+  for (const target of [world, other]) {
+    await target.restore({ topic: LETTERS, as: 'copy' });
+    await replace(target, 'copy');
+    expect(await settings(target, 'copy')).toEqual(before);
+  }
+});
 
 test('deleting the dead-letter topic of a queue warns, and its successor keeps records for ever', async () => {
   const world = await queueWorld();
@@ -135,20 +98,6 @@ test('deleting the dead-letter topic of a queue warns, and its successor keeps r
   expect((await settings(world, LETTERS, 'default'))['retention.ms']).toBe('-1');
   await run(admin.deleteQueue('q'));
   expect(await impacts()).toEqual([]);
-});
-
-test('a released backup command gets the defaults of each kind as settings', async () => {
-  const world = await queueWorld();
-  const configs = { 'max.compaction.lag.ms': 700_000 };
-  await world.run(world.admin.createEventStore('s', { snapshots: true, configs }));
-  const { image } = servicesOf(world).metadata;
-  for (const level of [5, 6]) {
-    const records = dumpMetadata(image, level).map(decodeMetadataRecord);
-    expect(Math.max(...records.map(levelOf))).toBeLessThanOrEqual(level);
-    const dumped = replayAll(emptyImage, records, image.position);
-    for (const name of [LETTERS, '__redrive.q', 's', 's.snapshots'])
-      expect(topicByName(dumped, name).configs).toEqual(topicByName(image, name).configs);
-  }
 });
 
 test('a shorter default retention warns only of the topics that follow it', async () => {

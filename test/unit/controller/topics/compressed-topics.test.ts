@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { CompressionQueue } from '../../../../src/broker/produce/compression-queue.ts';
+import { topicByName } from '../../../../src/metadata/image.ts';
 import { findTopic } from '../../../../src/operations/stores/store.ts';
-import { atLevel, upgrade } from '../../../support/older-level.ts';
 import { backupWorld } from '../../backup/backup-world.ts';
 import { twoSites } from '../../backup/standby/two-sites.ts';
 import { BrokerWorld } from '../../broker/broker-world.ts';
@@ -13,15 +13,22 @@ const create = ({ run, admin }, name: string, configs: object = { [TYPE]: 'gzip'
 const inForce = (world, ...topics: string[]) =>
   topics.map((name) => world.log(name).config.compressionType);
 
-test('an older value stays inert through an upgrade, a standby, a restore and a copy', async () => {
-  const { original, standby, sync, promote } = await atLevel(6, () => twoSites());
-  const { run, admin } = original;
-  await upgrade(standby);
-  await create(original, 'old');
-  await create(original, 'altered', {});
+/** Sets the codec without its mark, as it was stored below metadata.version 7. */
+function storeWithoutMark({ run }, { image, runtime }, name: string, value: string) {
+  const { topicId } = topicByName(image, name);
+  return run(
+    runtime.write(() => ({ records: [{ type: 'topic-config', topicId, key: TYPE, value }] })),
+  );
+}
+
+test('an older value stays inert through a standby, a restore and a copy', async () => {
+  const { original, standby, sync, promote } = await twoSites();
+  const { run, cluster } = original;
+  const { metadata } = cluster.servers.node(1).server.broker.services;
+  for (const name of ['old', 'altered']) await create(original, name, {});
+  await storeWithoutMark(original, metadata, 'old', 'gzip');
   await sync();
-  await run(admin.alterConfigs([{ name: 'altered', set: { [TYPE]: 'lz4' } }]));
-  await upgrade(original);
+  await storeWithoutMark(original, metadata, 'altered', 'lz4');
   await create(original, 'new');
   await sync();
   await promote();
@@ -38,10 +45,9 @@ test('an older value stays inert through an upgrade, a standby, a restore and a 
 });
 
 test('only setting the codec changes the mark', async () => {
-  const world = await atLevel(6, () => BrokerWorld.open());
-  await world.createTopic('t', 1, { [TYPE]: 'gzip' });
-  await world.crashAndStart();
-  await world.run(world.useCases.updateFeatures([{ name: 'metadata.version', level: 7 }], false));
+  const world = await BrokerWorld.open();
+  await world.createTopic('t', 1);
+  await storeWithoutMark(world, world.broker.services.metadata, 't', 'gzip');
   const mark = () => world.useCases.describeTopicConfigs('t').find(({ name }) => name === MARK);
   const after = async (change) => {
     const changes = [{ name: 't', set: {}, unset: [], ...change }];

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { ChangePlan } from '../../../../src/controller/change-plan.ts';
-import { checkOlderNodes } from '../../../../src/controller/settings/released-settings.ts';
 import { deleteTopics } from '../../../../src/controller/topics/change-topics.ts';
 import type { KeptPeriod } from '../../../../src/controller/topics/hide-topic.ts';
 import {
@@ -13,28 +12,20 @@ import {
   decodeMetadataRecord,
   encodeMetadataRecord,
 } from '../../../../src/metadata/metadata-record-codec.ts';
-import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { newTopic, started } from '../started-controller.ts';
 
 const kept = { deletedAtMs: 1_000, purgeAtMs: 2_000 };
 
-test('a cluster that released nodes may join keeps no deleted topic, and none keeps that of a coordinator', async () => {
+test('a deleted topic is kept, unless it is that of a coordinator', async () => {
   const { controller } = await started();
   await controller.createTopics([newTopic('orders'), newTopic('__scheduled')]);
-  const recordAt = (level: number, name: string) => {
+  const recordOf = (name: string) => {
     const { image } = controller;
-    const plan = new ChangePlan(
-      { ...image, features: image.features.set(METADATA_VERSION, level) },
-      image.position,
-    );
+    const plan = new ChangePlan(image, image.position);
     deleteTopics(plan, [{ name }], kept);
     return plan.records.map(({ type }) => type).join();
   };
-  expect([recordAt(4, 'orders'), recordAt(5, 'orders'), recordAt(5, '__scheduled')]).toEqual([
-    'remove-topic',
-    'rename-topic',
-    'remove-topic',
-  ]);
+  expect(['orders', '__scheduled'].map(recordOf)).toEqual(['rename-topic', 'remove-topic']);
 });
 
 test('a snapshot has deleted and undeleted topics as they are, beside a new one of their name', async () => {
@@ -72,17 +63,16 @@ test('a late purge does not hit a topic that was undeleted, or deleted again', a
   expect([await purge(1_000), await purge(1_500)]).toEqual([[], [topicId]]);
 });
 
-test('only level 6 takes snapshots along and stores who deletes, and a later controller knows both', async () => {
+test('a deletion takes snapshots along and stores who deletes, and a later controller knows both', async () => {
   const { controller } = await started();
   const made = await controller.createTopics([newTopic('s'), newTopic('s.snapshots')]);
   const kinds = ['events', 'table'].map(
     (value, at) =>
       ({ type: 'topic-config', topicId: made[at]!.topicId!, key: 'key.index', value }) as const,
   );
-  const imageAfter = (level: number, period?: KeptPeriod) => {
+  const imageAfter = (period?: KeptPeriod) => {
     const { image } = controller;
-    const features = image.features.set(METADATA_VERSION, level);
-    const plan = new ChangePlan({ ...image, features }, image.position);
+    const plan = new ChangePlan(image, image.position);
     plan.add(kinds);
     deleteTopics(plan, [{ name: 's' }], period);
     const records = [...imageRecords(plan.image)]
@@ -90,15 +80,9 @@ test('only level 6 takes snapshots along and stores who deletes, and a later con
       .map(decodeMetadataRecord);
     return replayAll(emptyImage, records, image.position);
   };
-  const deletersAt = (level: number) =>
-    deletedTopics(imageAfter(level, { ...kept, deletedBy: 'User:a' })).map(
-      ({ deletion }) => deletion.deletedBy,
-    );
-  expect([deletersAt(5), deletersAt(6)]).toEqual([[undefined], ['User:a', 'User:a']]);
-  const purged = imageAfter(6);
+  const deleted = deletedTopics(imageAfter({ ...kept, deletedBy: 'User:a' }));
+  expect(deleted.map(({ deletion }) => deletion.deletedBy)).toEqual(['User:a', 'User:a']);
+  const purged = imageAfter();
   const [again] = deleteTopics(new ChangePlan(purged, purged.position), [{ name: 's.snapshots' }]);
   expect([purged.topics.size, again!.error]).toEqual([0, undefined]);
-  expect(
-    checkOlderNodes(new Map([['deletion.protection', 'true']]), imageAfter(5))?.detail,
-  ).toContain('metadata.version 6');
 });

@@ -1,9 +1,7 @@
 import { expect, test } from 'vitest';
 import { ChangePlan } from '../../../../src/controller/change-plan.ts';
 import { createTopics } from '../../../../src/controller/topics/create-topics.ts';
-import { checkReplicationFactor } from '../../../../src/controller/topics/replication-factor.ts';
 import { topicByName } from '../../../../src/metadata/image.ts';
-import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { nodeId } from '../../../../src/model/ids.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 import { newTopic, register, started, told } from '../started-controller.ts';
@@ -71,18 +69,4 @@ test('without a broker in service nothing can be placed', async () => {
   ]);
   await register(controller, 1, 'again');
   expect(told(await controller.createTopics([newTopic('u')]))).toEqual(['u ok']);
-});
-
-test('a cluster that is not upgraded has one replica of each partition, and says how to have more', () => {
-  const old = new ClusterMetadata();
-  old.write([
-    { type: 'cluster', format: 1, clusterId: 'c', directoryId: 'd' },
-    { type: 'feature-level', name: METADATA_VERSION, level: 2 },
-  ]);
-  expect(checkReplicationFactor('t', 1, old.image)).toBeNull();
-  expect(checkReplicationFactor('t', 2, old.image)).toMatchObject({
-    error: { name: 'INVALID_REPLICATION_FACTOR' },
-    detail:
-      'topic "t" cannot have replication factor 2: replication needs metadata.version 3; update all nodes, then run "varve cluster upgrade"',
-  });
 });

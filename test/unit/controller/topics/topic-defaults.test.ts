@@ -6,7 +6,6 @@ import { alterTopicConfigs } from '../../../../src/controller/topics/change-topi
 import { TopicConfigRules } from '../../../../src/controller/topics/topic-configs.ts';
 import { keepTopicDefaults } from '../../../../src/controller/topics/topic-defaults.ts';
 import { topicLogSettings } from '../../../../src/log/topic-config.ts';
-import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { nodeId } from '../../../../src/model/ids.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
@@ -80,13 +79,4 @@ test('a move ends that has waited for more replicas in sync than are required no
   expect(partition()).toMatchObject({ isr: [1, 3], removing: [3] });
   keep(cluster, minimum('1'));
   expect(partition()).toMatchObject({ replicas: [1, 2], isr: [1], removing: [] });
-});
-
-test('a cluster that is not upgraded is left as it is', () => {
-  const old = new ClusterMetadata();
-  old.write([
-    { type: 'cluster', format: 1, clusterId: 'c', directoryId: 'd' },
-    { type: 'feature-level', name: METADATA_VERSION, level: 2 },
-  ]);
-  expect(keep(old, minimum('1'))).toEqual([]);
 });

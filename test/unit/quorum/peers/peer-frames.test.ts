@@ -28,6 +28,7 @@ const helloOf = (clusterId: string, directoryId: string): PeerFrame => ({
   kind: 'hello',
   hello: {
     protocolVersion: 1,
+    newestLevel: 9,
     clusterId,
     address: '',
     processId: '',

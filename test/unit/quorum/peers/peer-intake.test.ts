@@ -28,6 +28,7 @@ const epoch = leaderEpoch(7);
 const heartbeat: RaftMessage = { kind: 'heartbeat', epoch, commitIndex: 0, round: 0 };
 const goodHello: Hello = {
   protocolVersion: PROTOCOL_VERSION,
+  newestLevel: 9,
   clusterId: 'c',
   from: other,
   to: self,
@@ -342,4 +343,16 @@ test('closing ends the streams', () => {
   intake.close();
   expect(stream.status).toMatchObject({ code: RpcCode.UNAVAILABLE });
   expect(lines).toEqual([]);
+});
+
+test('a node before 0.5.0 is refused and named, until it is updated', () => {
+  const { greet, intake } = openIntake();
+  const older = { newestLevel: 0, settings: [{ key: 'num.partitions', value: '1' }] };
+  expect(greet(older).responses).toMatchObject([
+    { refusal: Refusal.UNSUPPORTED_VERSION, detail: expect.stringContaining('node 2 is older') },
+  ]);
+  expect([...intake.tooOld]).toEqual([2]);
+  const previous = { newestLevel: 0, settings: [{ key: 'cluster.repair', value: 'off' }] };
+  expect(greet(previous).responses).toMatchObject([{ refusal: Refusal.NONE }]);
+  expect([...intake.tooOld]).toEqual([]);
 });

@@ -82,6 +82,7 @@ async function openWorld({ isListening = true } = {}) {
     connect: (to) => transport.connect(to, options),
     hello: () => ({
       protocolVersion: PROTOCOL_VERSION,
+      newestLevel: 9,
       clusterId: 'c',
       from: self,
       to: peer,

@@ -16,6 +16,7 @@ import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
 
 const hello = {
   protocolVersion: PROTOCOL_VERSION,
+  newestLevel: 9,
   clusterId: 'c',
   address: '',
   processId: '',

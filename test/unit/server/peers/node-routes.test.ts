@@ -34,8 +34,6 @@ test('reaches another broker through its peer port, which ordinary clients canno
   const client = await open(peers, 2);
   expect((await cluster.run(client.admin().capabilities())).nodeId).toBe(2);
   await expect(open(peers, 3)).rejects.toThrow('node 3 is not in service');
-  // The public port lacks the relay, as the peer port of an older broker does.
-  await expect(open(peersAt(9095), 2)).rejects.toThrow('node 2 is too old');
   const unknown = routesOver(peers)
     .to(2, caller)
     .unary('/varve.v1.New/Call', new Uint8Array(), { timeoutMs: 1_000 });
@@ -60,13 +58,7 @@ test('calls and streams end when their node hangs and drops out of service', asy
   expect(stream.closes).toMatchObject([gone]);
 });
 
-test.for([
-  { level: 6, streams: ['Relay/Carry', 'Relay/Carry'] },
-  {
-    level: 5,
-    streams: [...Array(3).fill('Relay/Stream'), ...Array(3).fill('v1.LogService/Fetch')],
-  },
-])('the members of a node share streams from level 6 on: $level', async ({ level, streams }) => {
+test('the members of a node share streams', async () => {
   const cluster = await ServerCluster.started(1, [1]);
   const limits = { maxMessageBytes: 1 << 20 };
   const channel = cluster.transport.connect(`${hostOf(1)}:9093`, limits);
@@ -79,11 +71,10 @@ test.for([
     },
   };
   const { image } = cluster.node(1).server.broker;
-  const features = new Map([['metadata.version', level]]);
   const routes = new NodeRoutes({
     env: cluster.clients.env,
     logger,
-    broker: { nodeId: 9, image: { ...image, features } } as never,
+    broker: { nodeId: 9, image } as never,
     handlers: new HandlerTable(),
     ...limits,
     peers: { to: () => counting } as never,
@@ -101,5 +92,5 @@ test.for([
   );
   const values = (await cluster.run(Promise.all(firsts))).map(({ value }) => value.value);
   expect(values).toEqual(['x', 'x', 'x']);
-  expect(opened.sort()).toEqual(streams);
+  expect(opened.sort()).toEqual(['Relay/Carry', 'Relay/Carry']);
 });

@@ -1,4 +1,3 @@
-import { adminMethods } from '../rpc/api/services.ts';
 import type { TlsOptions, Transport } from '../rpc/transport.ts';
 import { type Logger, silentLogger } from '../telemetry/logger.ts';
 import { createAdmin } from './admin/admin.ts';
@@ -43,7 +42,7 @@ import { findByKey, findNames } from './keys/find-by-key.ts';
 import { KeyClient } from './keys/key-client.ts';
 import { KeyedTopic, type KeyIndex } from './keys/keyed-topic.ts';
 import { Table } from './keys/table.ts';
-import { milliseconds, onlyKnown, UnknownOptions } from './options.ts';
+import { closeWith, milliseconds, onlyKnown } from './options.ts';
 import type { ProducerDeps } from './producer/outbox.ts';
 import { Producer } from './producer/producer.ts';
 import { ProducerHosts } from './producer/producer-hosts.ts';
@@ -92,7 +91,6 @@ class Client implements api.Client {
   readonly #leaders: LeaderCalls;
   readonly #admin: Admin;
   readonly #yielder: EventLoopYielder;
-  readonly #unknown: UnknownOptions;
   readonly #producerHosts: ProducerHosts;
   /** Without the producers that rest, so that the application can drop those. */
   readonly #open = new Set<Closable>();
@@ -125,18 +123,10 @@ class Client implements api.Client {
     this.#metadata = deps.metadata;
     this.#logger = deps.logger;
     this.#yielder = new EventLoopYielder(env);
-    this.#unknown = new UnknownOptions(deps.logger);
     this.#producerHosts = new ProducerHosts(env.clock, deps.logger);
     this.#leaders = new LeaderCalls(env, deps.channels, deps.metadata);
     this.#admin = createAdmin(
-      new AdminCalls(
-        limits.requestTimeoutMs,
-        env,
-        deps.channels,
-        this.#leaders,
-        this.#unknown,
-        deps.logger,
-      ),
+      new AdminCalls(limits.requestTimeoutMs, env, deps.channels, this.#leaders, deps.logger),
       new QueueAdmin(limits.requestTimeoutMs, env, deps.channels, this, deps.logger),
     );
   }
@@ -251,7 +241,6 @@ class Client implements api.Client {
           env: this.#env,
           channels: this.#channels,
           logger: this.#logger.child({ component: 'queue', queue: name }),
-          unknown: this.#unknown,
           yielder: this.#yielder,
           replies: () => this.#replyProducer(),
           onClosed,
@@ -278,10 +267,6 @@ class Client implements api.Client {
     topic: string | readonly string[],
     options: ProjectionOptions<State, K, V>,
   ): Projection<State> {
-    if ('from' in options)
-      this.#unknown.tell(
-        'a projection has no `from`; it reads all records, or goes on from its `store`',
-      );
     const any = options as ProjectionOptions<State, Serialization, Serialization>;
     // A table's view is the same in any order, so no partition need wait for another.
     const isMerged = !(applyAppend in options);
@@ -318,7 +303,6 @@ class Client implements api.Client {
       timers: this.#env.timers,
       random: this.#env.random,
       logger,
-      unknown: this.#unknown,
       onClosed,
     };
   }
@@ -384,8 +368,6 @@ class Client implements api.Client {
     hooks: Pick<ReplayDeps<unknown, unknown>, 'needsTombstones' | 'onWaiting'>,
     isMerged = false,
   ): Replay<unknown, unknown> {
-    if ('topics' in options)
-      this.#unknown.tell('a replay has no `topics`; name them in its first argument');
     return new Replay(topic, options, {
       admin: this.admin(),
       logger: this.#logger.child({ component: 'replay' }),
@@ -413,7 +395,6 @@ class Client implements api.Client {
       metadata: this.#metadata,
       logger: this.#logger.child({ component: 'producer' }),
       limits: this.#limits,
-      unknown: this.#unknown,
       onClosed,
     };
   }
@@ -425,7 +406,6 @@ class Client implements api.Client {
       offsets: new OffsetLookup(this.#leaders, this.#metadata),
       logger: this.#logger.child({ component: 'consumer' }),
       yielder: this.#yielder,
-      unknown: this.#unknown,
       requestTimeoutMs: this.#limits.requestTimeoutMs,
       onClosed,
     };
@@ -437,7 +417,10 @@ class Client implements api.Client {
   }
 
   close(options?: CloseOptions): Promise<void> {
-    this.#unknown.check('`close`', options, { signal: true });
+    return closeWith(options, (signal) => this.#beginClose(signal && { signal }));
+  }
+
+  #beginClose(options: CloseOptions | undefined): Promise<void> {
     // Runs on every call, so that a member knows not to wait for the handler that calls `close`.
     const workers = [...this.#open].filter(isWorker).map((one) => one.close(options));
     const outcomes = workers.length === 0 ? undefined : Promise.allSettled(workers);
@@ -489,7 +472,7 @@ const isWorker = (one: Closable): boolean =>
     (kind) => one instanceof kind,
   );
 
-/** Asks each of the brokers once; fails with NETWORK_EXCEPTION if none answers. */
+/** Every client begins here, so none talks to a cluster that is too old. */
 export async function openClient(options: ClientOptions, ports: ClientPorts): Promise<api.Client> {
   const { signal, logger = silentLogger, requestTimeoutMs: givenMs = 30_000 } = options;
   const { env, tls, host } = ports;
@@ -506,8 +489,7 @@ export async function openClient(options: ClientOptions, ports: ClientPorts): Pr
   try {
     if (transport.open !== undefined) await transport.open();
     const timeoutMs = Math.min(requestTimeoutMs, FIRST_CALL_TIMEOUT_MS);
-    const first = adminMethods.getCapabilities;
-    const { maxMessageBytes } = await channels.callFirst(first, {}, { timeoutMs, signal });
+    const { maxMessageBytes } = await channels.greet({ timeoutMs, signal });
     const settings = { requestTimeoutMs, maxAgeMs: METADATA_MAX_AGE_MS };
     const metadata = new ClusterMetadata(settings, env, channels);
     const limits = { requestTimeoutMs, maxBatchBytes: maxMessageBytes - MESSAGE_OVERHEAD_BYTES };

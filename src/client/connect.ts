@@ -34,7 +34,8 @@ const names = {
  *
  *     const client = await connect({ brokers: ['127.0.0.1:9095'] });
  *
- * @throws VarveError NETWORK_EXCEPTION if no broker answers, or INVALID_ARGUMENT for a wrong option
+ * @throws VarveError NETWORK_EXCEPTION if no broker answers, UNSUPPORTED_VERSION if the cluster's
+ *   version is too old for this client, or INVALID_ARGUMENT for a wrong option
  */
 export function connect(options: ConnectOptions): Promise<Client> {
   return connectWith(options, new NodeTimers({ keepProcess: true }), new NodeClock());

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import type { Client, ConnectOptions } from '../client/api/client.ts';
-import { UnknownOptions } from '../client/options.ts';
+import { onlyKnownIfAny } from '../client/options.ts';
 import { memoryEnv } from '../env/memory-env.ts';
 import { nodeEnv } from '../env/node-env.ts';
 import type { Env } from '../env/ports.ts';
@@ -137,7 +137,7 @@ export class TestBroker implements AsyncDisposable {
  */
 export async function startBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
   const logger = unfailingLogger(options.logger ?? testLogger());
-  new UnknownOptions(logger).check('`startBroker`', options, {
+  onlyKnownIfAny('`startBroker`', options, {
     topics: true,
     apply: true,
     users: true,

@@ -11,7 +11,7 @@ import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
 import { argumentError, errorOfMessage, varveErrorOf } from '../errors.ts';
-import type { UnknownOptions } from '../options.ts';
+import { onlyKnown, onlyKnownIfAny } from '../options.ts';
 import { Retry } from '../retry.ts';
 
 /** The topic queries of `Admin` that `GroupAdmin` uses. */
@@ -33,7 +33,6 @@ export class AdminCalls {
   readonly env: ClientEnv;
   readonly channels: BrokerChannels;
   readonly leaders: LeaderCalls;
-  readonly unknown: UnknownOptions;
   readonly logger: Logger;
 
   constructor(
@@ -41,19 +40,21 @@ export class AdminCalls {
     env: ClientEnv,
     channels: BrokerChannels,
     leaders: LeaderCalls,
-    unknown: UnknownOptions,
     logger: Logger,
   ) {
     this.timeoutMs = timeoutMs;
     this.env = env;
     this.channels = channels;
     this.leaders = leaders;
-    this.unknown = unknown;
     this.logger = logger;
   }
 
+  /** Checks the options of a call. Each takes `signal`, `timeoutMs` and `more`. */
   check(call: string, options: CallOptions, ...more: string[]): void {
-    this.unknown.checkCall(call, options, more);
+    const names = Object.fromEntries(['signal', 'timeoutMs', ...more].map((name) => [name, true]));
+    // The 10 of `redrive(name, 10)` is meant as one of `more`, and must not be ignored.
+    const check = more.length === 0 ? onlyKnownIfAny : onlyKnown;
+    check<object>(`\`${call}\``, options, names);
   }
 
   /** The first responses name the leaders. A briefly leaderless partition is retried. */

@@ -37,7 +37,7 @@ export function configMethods(calls: AdminCalls): ConfigMethods {
     async alterConfigs(topics, options = {}) {
       calls.check('alterConfigs', options, 'validateOnly');
       for (const changes of topics)
-        calls.unknown.check('a change of settings', changes, {
+        onlyKnown('a change of settings', changes, {
           name: true,
           set: true,
           unset: true,

@@ -92,7 +92,8 @@ export class GroupAdmin {
         metadata,
         committedMs,
         memberId,
-        lag: ends[at]?.recordCount ?? lagOf(offset, starts[at]?.offset ?? -1, endOffset),
+        // An empty partition has no lag, also without a committed offset.
+        lag: ends[at]?.recordCount ?? (endOffset === starts[at]?.offset ? 0 : -1),
       };
     });
     return { groupId, state, type, members, partitions };
@@ -141,9 +142,9 @@ export class GroupAdmin {
     choices: readonly TopicChoice[],
     options: CallOptions,
   ): Promise<Outcome<TopicPartition>[]> {
+    const parsed = choices.map(parseTopicChoice);
     const { offsets } = await this.#describe(groupId, options);
-    const places = choices.flatMap((choice): TopicPartition[] => {
-      const [topic, chosen] = parseTopicChoice(choice, undefined);
+    const places = parsed.flatMap(([topic, chosen]): TopicPartition[] => {
       const known = offsets.filter((each) => each.topic === topic).map((each) => each.partition);
       return (chosen ?? known).map((partition) => ({ topic, partition }));
     });
@@ -220,12 +221,6 @@ export class GroupAdmin {
 }
 
 /** For a partition whose leader has not counted. */
-function lagOf(offset: number, startOffset: number, endOffset: number): number {
-  // An empty partition has no lag.
-  if (endOffset >= 0 && endOffset === startOffset) return 0;
-  return offset < 0 || endOffset < 0 ? -1 : Math.max(0, endOffset - Math.max(offset, startOffset));
-}
-
 type Item = TopicPartition & { readonly error?: ErrorMessage | undefined };
 
 const allOffsets = ({ offsets }: { readonly offsets: readonly Item[] }): readonly Item[] => offsets;

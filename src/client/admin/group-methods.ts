@@ -1,6 +1,6 @@
 import type { Admin } from '../api/admin.ts';
 import type { GroupMethods } from '../api/admin-groups.ts';
-import { parseTopicChoice } from '../consumer/consumer-options.ts';
+import { onlyKnown } from '../options.ts';
 import type { AdminCalls } from './admin-calls.ts';
 import type { GroupAdmin } from './group-admin.ts';
 import { groupResetWarnings } from './reset-warnings.ts';
@@ -20,7 +20,7 @@ export function groupMethods(calls: AdminCalls, admin: Admin, groups: GroupAdmin
     async resetGroupOffsets(groupId, resets, options = {}) {
       calls.check('resetGroupOffsets', options, 'validateOnly');
       for (const reset of resets) {
-        calls.unknown.check('a reset of offsets', reset, {
+        onlyKnown('a reset of offsets', reset, {
           topic: true,
           partition: true,
           to: true,
@@ -36,7 +36,6 @@ export function groupMethods(calls: AdminCalls, admin: Admin, groups: GroupAdmin
 
     async deleteGroupOffsets(groupId, partitions, options = {}) {
       calls.check('deleteGroupOffsets', options);
-      for (const choice of partitions) parseTopicChoice(choice, calls.unknown);
       return await groups.deleteOffsets(groupId, partitions, options);
     },
 

@@ -106,7 +106,7 @@ export type ScheduledRecord<K, V> = Omit<
 export type RepeatRule = {
   /**
    * Which ticks a queue runs if several wait, as after its workers were down. The default is `'all'`.
-   * `'latest'` runs only the newest, and needs `metadata.version` 7.
+   * `'latest'` runs only the newest.
    */
   readonly missed?: 'all' | 'latest' | undefined;
 } & (
@@ -190,9 +190,6 @@ export interface Producer<K extends Serialization = 'bytes', V extends Serializa
    * Removes the scheduled record with this id, if it still waits or repeats. Resolves when that is durable.
    */
   cancel(scheduled: Scheduled, options?: SendOptions): Promise<void>;
-
-  /** @deprecated Only a producer with a `transactionalId` has transactions. This one rejects. */
-  transaction(work: never): Promise<never>;
 
   /** Resolves when every record sent before is stored or has failed; nothing lingers meanwhile. */
   flush(options?: SendOptions): Promise<void>;

@@ -62,15 +62,6 @@ export interface TransactionalProducer<
     options?: SendOptions,
   ): Promise<Awaited<T>>;
 
-  /** @deprecated It rejects: use `tx.send` within `transaction`. */
-  send(record: never): Promise<never>;
-
-  /** @deprecated It rejects: use `tx.sendBatch` within `transaction`. */
-  sendBatch(records: never): Promise<never>;
-
-  /** @deprecated It rejects: only a producer without a `transactionalId` schedules records. */
-  schedule(record: never): Promise<never>;
-
   /**
    * Begins no more transactions, and waits for those that were asked for, or the signal. It does
    * not wait for a transaction whose function calls it: that one is aborted, and those behind it

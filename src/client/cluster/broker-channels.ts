@@ -1,8 +1,9 @@
 import { orAbort } from '../../env/abortable.ts';
 import type { ErrorName } from '../../model/errors.ts';
+import { LOWEST_LEVEL, METADATA_VERSION } from '../../model/features.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import { errorOfRpcStatus, isOutcome } from '../../rpc/error-message.ts';
-import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
+import type { Broker, GetCapabilitiesResponse } from '../../rpc/generated/varve/v1/admin.ts';
 import { call, type Method } from '../../rpc/method.ts';
 import { type Channel, RpcCode, RpcError } from '../../rpc/transport.ts';
 import type { ClientEnv } from '../client-env.ts';
@@ -218,20 +219,19 @@ export class BrokerChannels {
   }
 
   /**
-   * Tries each bootstrap broker once and returns the first response, so that a client's first call
-   * fails fast on wrong addresses. The next broker is tried when one fails or is slow, as it may
-   * hang. Later calls start with the broker that answered.
+   * A client's first call. It tries each bootstrap broker once and returns the first response, so
+   * that it fails fast on wrong addresses. The next broker is tried when one fails or is slow, as it
+   * may hang. Later calls start with the broker that answered.
+   *
+   * @throws VarveError UNSUPPORTED_VERSION if the cluster is too old for this client
    */
-  async callFirst<Request, Response>(
-    method: Method<Request, Response>,
-    request: Request,
-    options: BrokerCallOptions,
-  ): Promise<Response> {
+  async greet(options: BrokerCallOptions): Promise<GetCapabilitiesResponse> {
     const { bootstrap } = this.#settings;
+    const method = adminMethods.getCapabilities;
     const over = new AbortController();
     const signal = AbortSignal.any([over.signal, ...(options.signal ? [options.signal] : [])]);
     const errors: unknown[] = [];
-    const result = Promise.withResolvers<Response>();
+    const result = Promise.withResolvers<GetCapabilitiesResponse>();
     const ask = async (at: number): Promise<void> => {
       const next = (): void => {
         if (at + 1 < bootstrap.length && !asked.has(at + 1)) void ask(at + 1);
@@ -240,11 +240,11 @@ export class BrokerChannels {
       const headStart = this.#env.timers.after(SLOW_MS, next);
       try {
         const channel = this.#routes.at(bootstrap[at]!);
-        const response = await callOnce(channel, method, request, { ...options, signal });
+        const response = await callOnce(channel, method, {}, { ...options, signal });
+        requireLevel(response, bootstrap[at]!);
         result.resolve(response);
         // The node may advertise another name than the application has given.
-        const { nodeId } = response as { readonly nodeId?: number };
-        if (nodeId !== undefined) this.#nodeAt.set(bootstrap[at]!, nodeId);
+        this.#nodeAt.set(bootstrap[at]!, response.nodeId);
         this.#hasResponded(bootstrap[at]!);
       } catch (error) {
         errors[at] = error;
@@ -344,6 +344,19 @@ export class BrokerChannels {
     const cluster = await this.callNode(witness, adminMethods.describeCluster, {}, limits);
     return cluster.fencedBrokers.map(({ nodeId }) => nodeId);
   }
+}
+
+/**
+ * An older node ignores fields that it does not know: it would erase despite `ifFinished`. A node
+ * that is starting answers only once it has the metadata, so its level is the cluster's.
+ */
+function requireLevel({ metadataVersions }: GetCapabilitiesResponse, address: string): void {
+  const level = metadataVersions?.level;
+  if (level !== undefined && level >= LOWEST_LEVEL) return;
+  throw new VarveError(
+    'UNSUPPORTED_VERSION',
+    `the cluster at ${address} has ${level === undefined ? `an old ${METADATA_VERSION} that it does not name` : `${METADATA_VERSION} ${level}`}, and this client needs ${LOWEST_LEVEL} or higher; update the nodes to this version of Varve, which raises the level at their first start, or use the client and command of 0.5.0`,
+  );
 }
 
 const unreachable = (addresses: readonly string[], errors: readonly unknown[]): VarveError => {

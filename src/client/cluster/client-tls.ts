@@ -5,7 +5,7 @@ import type { TlsOptions } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { ClientTls, ConnectOptions } from '../api/client.ts';
 import { argumentError } from '../errors.ts';
-import { UnknownOptions } from '../options.ts';
+import { onlyKnownIfAny } from '../options.ts';
 
 /** A connection waits this long for the function, and then uses the previous certificates. */
 const READ_TIMEOUT_MS = 5_000;
@@ -16,11 +16,10 @@ export async function clientTls(
   timers: Timers,
   logger: Logger,
 ): Promise<TlsOptions | undefined> {
-  const unknown = new UnknownOptions(logger);
   const pem = (tls: ClientTls): TlsOptions => {
     if (typeof tls !== 'object' && loadTls !== undefined)
       throw argumentError('`loadTls` must return `{ ca, cert, key }`, or some of them');
-    unknown.check('option `tls`', tls, { ca: true, cert: true, key: true });
+    onlyKnownIfAny('option `tls`', tls, { ca: true, cert: true, key: true });
     const parts = Object.entries(tls).filter(([, value]) => value !== undefined);
     return Object.fromEntries(
       parts.map(([name, value]) => [name, typeof value === 'string' ? Buffer.from(value) : value]),

@@ -8,7 +8,6 @@ import {
   partitionIndex,
   text,
   topicName,
-  type UnknownOptions,
   wholeNumber,
 } from '../options.ts';
 
@@ -52,7 +51,7 @@ export const consumerOptionNames: { readonly [name in keyof Required<ConsumerOpt
 /** Checks the options and fills in what is not given. */
 export function consumerSettings(
   options: ConsumerOptions<Serialization, Serialization>,
-  defaults: { readonly requestTimeoutMs: number; readonly unknown?: UnknownOptions },
+  defaults: { readonly requestTimeoutMs: number },
 ): ConsumerSettings {
   onlyKnown('a consumer', options, consumerOptionNames);
   const { from = 'latest', until, checkCrcs = true, onOutOfRange = 'error' } = options;
@@ -62,7 +61,7 @@ export function consumerSettings(
   if (until !== undefined) oneOf('until', until, ['end']);
   oneOf('isolation', isolation, ['read_uncommitted', 'read_committed']);
   return {
-    subscription: subscriptionOf(options.topics, defaults.unknown),
+    subscription: subscriptionOf(options.topics),
     from: startPosition(from),
     untilEnd: until === 'end',
     prefetchBytes: wholeNumber('prefetchBytes', prefetchBytes, { min: 1 }),
@@ -75,16 +74,13 @@ export function consumerSettings(
   };
 }
 
-function subscriptionOf(
-  choices: readonly TopicChoice[],
-  unknown: UnknownOptions | undefined,
-): Subscription {
+function subscriptionOf(choices: readonly TopicChoice[]): Subscription {
   if (!Array.isArray(choices) || choices.length === 0) {
     throw argumentError('option `topics` is empty; name at least one topic');
   }
   const chosen = new Map<string, readonly number[] | undefined>();
   for (const choice of choices as readonly TopicChoice[]) {
-    const [name, partitions] = parseTopicChoice(choice, unknown);
+    const [name, partitions] = parseTopicChoice(choice);
     const others = chosen.has(name) ? chosen.get(name) : [];
     // A topic without a list stands for all its partitions.
     chosen.set(name, partitions && others && [...new Set([...others, ...partitions])]);
@@ -95,10 +91,9 @@ function subscriptionOf(
 /** Checks a choice. Its partitions are undefined for all. */
 export function parseTopicChoice(
   choice: TopicChoice,
-  unknown: UnknownOptions | undefined,
 ): [topic: string, partitions: number[] | undefined] {
   if (typeof choice !== 'object' || choice === null) return [topicName(choice), undefined];
-  unknown?.check('a choice of a topic', choice, { topic: true, partition: true, partitions: true });
+  onlyKnown('a choice of a topic', choice, { topic: true, partition: true, partitions: true });
   const { topic, partition, partitions } = choice;
   if (partitions !== undefined && !(Array.isArray(partitions) && partitions.length > 0)) {
     throw argumentError(

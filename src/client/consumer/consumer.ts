@@ -1,5 +1,6 @@
 import { delay, orAbort } from '../../env/abortable.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import type { CloseOptions } from '../api/calls.ts';
 import type * as api from '../api/consumer.ts';
 import type { ConsumerOptions, SeekTarget, StartPosition } from '../api/consumer.ts';
 import type { ConsumedBatch, ConsumerRecord } from '../api/records.ts';
@@ -8,7 +9,7 @@ import type { ClientEnv } from '../client-env.ts';
 import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { loopGuard } from '../loop-guard.ts';
-import { partitionIndex, topicName, type UnknownOptions } from '../options.ts';
+import { closeWith, partitionIndex, topicName } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import { LEADERLESS_WARNING } from '../warnings.ts';
 import { AppendPuller, type AtomicWrite, type BeforeAppend } from './append-puller.ts';
@@ -29,7 +30,6 @@ const NAMED_MAX = 10;
 
 /** The dependencies that a consumer shares with its client. */
 export interface ConsumerDeps extends FetcherDeps {
-  readonly unknown: UnknownOptions;
   readonly requestTimeoutMs: number;
   readonly onClosed: () => void;
   /** Given if the application runs the loop. */
@@ -178,7 +178,11 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     this.#end();
   }
 
-  async close(): Promise<void> {
+  close(options?: CloseOptions): Promise<void> {
+    return closeWith(options, () => this.#close());
+  }
+
+  async #close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
     const isUnfinished = this.#isIterating && !this.#fetcher?.isFinished;

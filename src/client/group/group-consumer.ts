@@ -11,14 +11,14 @@ import { DecodeRetries } from '../consumer/decode-retries.ts';
 import { type Puller, PullIterator } from '../consumer/pull-iterator.ts';
 import { RecordDecoder } from '../consumer/record-decoder.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
-import { wholeNumber } from '../options.ts';
+import { closeWith, wholeNumber } from '../options.ts';
 import { GroupDriver, placeOf } from './group-driver.ts';
 import { GroupLoop } from './group-loop.ts';
 import { groupSettings } from './group-options.ts';
 import type { GroupDeps } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
 import { RecordRunner } from './run/record-runner.ts';
-import { runOptionNames, runSettings } from './run/run-options.ts';
+import { runSettings } from './run/run-options.ts';
 
 /** Reads the partitions that its group assigns to it, and commits their offsets. */
 export class GroupConsumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
@@ -69,8 +69,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
         'call `run(handler)` or `run(options, handler)`, with a function as the handler',
       );
     }
-    const { unknown, yielder, logger } = this.#deps;
-    unknown.check<RunOptions>('`run`', options, runOptionNames);
+    const { yielder, logger } = this.#deps;
     const deps = { env: this.#env, driver: this.#driver, decoder: this.#decoder, yielder, logger };
     await new RecordRunner(runSettings(options), handler as Handler<AnyRecord>, deps).run();
   }
@@ -179,8 +178,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   }
 
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {
-    this.#deps.unknown.check('`close`', options, { signal: true });
-    return this.#driver.close(options?.signal);
+    return closeWith(options, (signal) => this.#driver.close(signal));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

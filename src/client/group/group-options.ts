@@ -9,7 +9,7 @@ import {
   onlyKnown,
   text,
   topicName,
-  type UnknownOptions,
+  wellFormed,
   wholeNumber,
 } from '../options.ts';
 import type { GroupSessionSettings } from './group-session.ts';
@@ -60,10 +60,13 @@ export const groupOptionNames: {
   closeTimeoutMs: true,
 };
 
+const STORED_GROUP =
+  '. If the group has offsets, give its id as `admin.listGroups` shows it, with U+FFFD in that place';
+
 /** Checks the options and fills in what is not given. */
 export function groupSettings(
   options: GroupConsumerOptions<Serialization, Serialization>,
-  defaults: { readonly requestTimeoutMs: number; readonly unknown?: UnknownOptions },
+  defaults: { readonly requestTimeoutMs: number },
 ): GroupSettings {
   onlyKnown('a member of a group', options, groupOptionNames);
   const { group, from = 'earliest', commit = 'auto', commitIntervalMs = 500 } = options;
@@ -72,14 +75,8 @@ export function groupSettings(
   if (text('group', group) === '') {
     throw argumentError('option `group` is empty; give the id of a group');
   }
-  // UTF-8 has one replacement for all lone surrogates. A refusal would break released applications.
-  for (const [name, id] of Object.entries({ group, instanceId })) {
-    if (text(name, id).isWellFormed()) continue;
-    defaults.unknown?.tell(
-      `option \`${name}\` has half a surrogate pair; give valid Unicode`,
-      'different ids may count as one',
-    );
-  }
+  wellFormed('`group`', group, STORED_GROUP);
+  wellFormed('`instanceId`', instanceId);
   for (const name of ['onAssigned', 'onRevoked'] as const) {
     if (options[name] !== undefined && typeof options[name] !== 'function')
       throw argumentError(`option \`${name}\` must be a function`);

@@ -10,7 +10,7 @@ import { closedError, type VarveError } from '../errors.ts';
 import { every } from '../every.ts';
 import { andThen } from '../is-promise.ts';
 import { KeyRouter } from '../keys/key-router.ts';
-import { partitionIndex, topicName, type UnknownOptions } from '../options.ts';
+import { partitionIndex, topicName } from '../options.ts';
 import { Admission, WHOLE_BATCH } from './admission.ts';
 import { DeduplicatedRecord, deduplicationIdOf } from './deduplicated-record.ts';
 import { ProducerBatch, type ProducerIdentity } from './producer-batch.ts';
@@ -42,7 +42,6 @@ export interface ProducerDeps {
   readonly metadata: ClusterMetadata;
   readonly logger: Logger;
   readonly limits: ProducerLimits;
-  readonly unknown: UnknownOptions;
   readonly host?: ProducerHost;
   readonly onClosed: () => void;
 }

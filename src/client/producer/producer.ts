@@ -15,7 +15,7 @@ import type { InputOf, Serialization } from '../api/serialization.ts';
 import type { ClientEnv, Tracing } from '../client-env.ts';
 import { Closing } from '../closing.ts';
 import { argumentError, closedError } from '../errors.ts';
-import { onlyKnown, topicName, type UnknownOptions } from '../options.ts';
+import { closeWith, signalOf, topicName } from '../options.ts';
 import { readBackWarnings } from '../warnings.ts';
 import { Outbox, type ProducerDeps } from './outbox.ts';
 import { producerSettings } from './producer-options.ts';
@@ -26,7 +26,6 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   implements api.Producer<K, V>
 {
   readonly #tracing: Tracing | undefined;
-  readonly #unknown: UnknownOptions;
   readonly #clock: Clock;
   readonly #warn: (text: string, topic: string) => void;
   readonly #outbox: Outbox;
@@ -38,7 +37,6 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     this.#tracing = env.tracing;
     this.#clock = env.clock;
     this.#warn = readBackWarnings(deps.logger);
-    this.#unknown = deps.unknown;
     this.#outbox = new Outbox(options, settings, env, deps);
     this.#onClosed = deps.onClosed;
   }
@@ -47,14 +45,22 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     record: ProducerRecord<InputOf<K>, InputOf<V>>,
     options?: SendOptions,
   ): Promise<RecordMetadata> {
-    return this.#outbox.send(record, this.#unknown.signalOf('`send`', options));
+    try {
+      return this.#outbox.send(record, signalOf('`send`', options));
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   sendBatch(
     records: readonly ProducerRecord<InputOf<K>, InputOf<V>>[],
     options?: SendOptions,
   ): Promise<RecordMetadata[]> {
-    return this.#outbox.sendBatch(records, this.#unknown.signalOf('`sendBatch`', options));
+    try {
+      return this.#outbox.sendBatch(records, signalOf('`sendBatch`', options));
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   schedule(
@@ -77,7 +83,8 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     await this.#change('`cancel`', scheduled, options, () => cancellationOf(scheduled));
   }
 
-  transaction(_work: never): Promise<never> {
+  /** Not in the public type. It tells a JavaScript program what to do. */
+  transaction(): Promise<never> {
     return Promise.reject(
       argumentError(
         'this producer has no transactions; make one with `client.producer({ transactionalId })`',
@@ -86,14 +93,12 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   }
 
   async flush(options?: SendOptions): Promise<void> {
-    this.#unknown.signalOf('`flush`', options)?.throwIfAborted();
+    signalOf('`flush`', options)?.throwIfAborted();
     await orAbort(this.#outbox.flush(), options?.signal);
   }
 
   close(options?: SendOptions): Promise<void> {
-    return this.#closing.run(this.#unknown.signalOf('`close`', options), (signal) =>
-      this.#close(signal),
-    );
+    return closeWith(options, (given) => this.#closing.run(given, (signal) => this.#close(signal)));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -108,8 +113,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   ): Promise<Scheduled> {
     try {
       if (this.#closing.hasBegun) throw closedError('producer');
-      if (typeof options === 'object') onlyKnown(call, options, { signal: true });
-      const signal = options?.signal ?? undefined;
+      const signal = signalOf(call, options);
       signal?.throwIfAborted();
       const topic = topicName(given?.topic);
       const entry = entryFor(topic);

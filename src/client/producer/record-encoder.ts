@@ -6,7 +6,7 @@ import type { Serialization } from '../api/serialization.ts';
 import type { ClientEnv, Tracing } from '../client-env.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { handled, isPromise } from '../is-promise.ts';
-import { type UnknownOptions, wholeNumber } from '../options.ts';
+import { onlyKnown, wholeNumber } from '../options.ts';
 import { type Encoder, encoderOf, promisedBytes, serializationError } from '../serializer.ts';
 import { TurnClock } from '../turn-clock.ts';
 import { readBackWarnings } from '../warnings.ts';
@@ -30,7 +30,6 @@ const NO_HEADERS: readonly RecordHeader[] = [];
 export class RecordEncoder {
   readonly #clock: TurnClock;
   readonly #tracing: Tracing | undefined;
-  readonly #unknown: UnknownOptions;
   readonly #copies: RecordCopies;
   readonly #encodeKey: Encoder;
   readonly #encodeValue: Encoder;
@@ -40,11 +39,10 @@ export class RecordEncoder {
     options: Serializers,
     maxRecordBytes: number,
     env: ClientEnv,
-    deps: { logger: Logger; unknown: UnknownOptions; copies: RecordCopies },
+    deps: { logger: Logger; copies: RecordCopies },
   ) {
     this.#clock = new TurnClock(env);
     this.#tracing = env.tracing;
-    this.#unknown = deps.unknown;
     this.#copies = deps.copies;
     const readBack = { isStrict: false, warn: readBackWarnings(deps.logger) };
     this.#encodeKey = encoderOf(options.key ?? 'bytes', 'key', readBack);
@@ -59,7 +57,7 @@ export class RecordEncoder {
       throw argumentError('a record has no `timestamp`; give its time as `timestampMs`');
     }
     for (const name in given) {
-      if (!isRecordField(name)) this.#unknown.check('a record', given, recordFields);
+      if (!isRecordField(name)) onlyKnown('a record', given, recordFields);
     }
     // A record that was read has -1 for no time.
     const hasTime = timestampMs !== undefined && !(timestampMs === -1 && 'offset' in given);

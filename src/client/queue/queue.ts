@@ -7,7 +7,7 @@ import type { QueueOptions, WorkOptions } from '../api/queue.ts';
 import type { OutputOf, Serialization } from '../api/serialization.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
-import { milliseconds, onlyKnown, text, type UnknownOptions, wholeNumber } from '../options.ts';
+import { closeWith, milliseconds, onlyKnown, text, wholeNumber } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import { type Reply, Responder, type ResponderDeps } from '../request/responder.ts';
 import {
@@ -25,7 +25,6 @@ import { suspectsOf } from './suspects.ts';
 import { Worker, type WorkLimits } from './worker.ts';
 
 interface QueueDeps extends WorkerDeps, Pick<ResponderDeps, 'replies'> {
-  readonly unknown: UnknownOptions;
   onClosed(): void;
 }
 
@@ -130,9 +129,11 @@ export class Queue<
     if (this.#workers.size === 0) this.#done.resolve();
   }
 
-  async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
-    this.#deps.unknown.check('`close`', options, { signal: true });
-    const signal = options?.signal;
+  close(options?: { readonly signal?: AbortSignal }): Promise<void> {
+    return closeWith(options, (signal) => this.#close(signal));
+  }
+
+  async #close(signal: AbortSignal | undefined): Promise<void> {
     const workers = [...this.#workers];
     const giveUp = (): void => {
       for (const worker of workers) worker.giveUp();

@@ -3,7 +3,7 @@ import type { CallOptions } from '../api/calls.ts';
 import type * as api from '../api/projection.ts';
 import type { RecordPlace } from '../api/records.ts';
 import { argumentError, closedError } from '../errors.ts';
-import { onlyKnown } from '../options.ts';
+import { closeWith, onlyKnown } from '../options.ts';
 import type { DatabaseWriter, WriterDeps } from './database-feed.ts';
 import { ElectedWriter, type NamedOptions } from './elected-writer.ts';
 import { Milestones } from './milestones.ts';
@@ -105,13 +105,16 @@ export class DatabaseProjection implements api.DatabaseProjection {
     void this.#milestones.done.promise.catch(() => {}).then(() => this.close());
   }
 
-  async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
-    this.#deps.unknown.check('`close`', options, { signal: true });
+  close(options?: { readonly signal?: AbortSignal }): Promise<void> {
+    return closeWith(options, (signal) => this.#close(signal));
+  }
+
+  async #close(signal: AbortSignal | undefined): Promise<void> {
     const isWithin = currentScopes().includes(this.#scope);
     this.#stop.abort();
     // After the signal, `done` does not wait for `write` either.
     if (!isWithin)
-      await awaitEnd(this.#milestones.done.promise, options?.signal, this.#deps).catch(() =>
+      await awaitEnd(this.#milestones.done.promise, signal, this.#deps).catch(() =>
         this.#milestones.done.resolve(),
       );
     await this.#writer.release?.();

@@ -16,7 +16,7 @@ import { consumerOptionNames } from '../consumer/consumer-options.ts';
 import { argumentError, closedError } from '../errors.ts';
 import type { Election, ElectionSettings } from '../group/election.ts';
 import { handled, isPromise } from '../is-promise.ts';
-import { milliseconds, onlyKnown, type UnknownOptions } from '../options.ts';
+import { closeWith, milliseconds, onlyKnown } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import { Milestones } from './milestones.ts';
 import { RecordWaits } from './record-waits.ts';
@@ -49,7 +49,6 @@ export interface ProjectionDeps {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
-  readonly unknown: UnknownOptions;
   readonly onClosed: () => void;
 }
 
@@ -65,6 +64,8 @@ const names = {
   store: true,
   saveIntervalMs: true,
   version: true,
+  // Not in the public type. It reaches the consumer, and ends the projection as it ends that.
+  until: true,
   ...replayNames,
 };
 
@@ -115,9 +116,11 @@ export class Projection<State> implements api.Projection<State> {
 
   /** `Client.projection` makes projections. */
   constructor(options: AnyOptions<State>, deps: ProjectionDeps) {
-    // Applications may have passed these for long, and get a warning at most.
-    const tolerated = { topics: undefined, from: undefined, until: undefined };
-    onlyKnown<AnyOptions<State>>('a projection', { ...options, ...tolerated }, names);
+    if (Object(options).from !== undefined)
+      throw argumentError(
+        'a projection has no `from`; it reads all records, or goes on from its `store`',
+      );
+    onlyKnown('a projection', options, names);
     const { initial, apply, store, saveIntervalMs = 10_000 } = options;
     if (store && (typeof store.load !== 'function' || typeof store.save !== 'function'))
       throw argumentError(
@@ -210,10 +213,13 @@ export class Projection<State> implements api.Projection<State> {
   }
 
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {
-    this.#deps.unknown.check('`close`', options, { signal: true });
+    return closeWith(options, (signal) => this.#beginClose(signal));
+  }
+
+  #beginClose(callers: AbortSignal | undefined): Promise<void> {
     const isWithin = currentScopes().includes(this.#scope);
     // A callback other than `apply` may await this call, so `close` must not wait for it.
-    const given = isWithin && !this.#isApplying ? AbortSignal.abort() : options?.signal;
+    const given = isWithin && !this.#isApplying ? AbortSignal.abort() : callers;
     const closing = this.#closing.run(given, (signal) => this.#close(signal));
     // A caller that does not await it hears of a failed save from `done`, or not at all.
     closing.catch(() => {});

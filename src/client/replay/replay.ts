@@ -5,7 +5,7 @@ import type { Logger } from '../../telemetry/logger.ts';
 import type { Admin } from '../api/admin.ts';
 import type { PartitionOffset } from '../api/admin-records.ts';
 import type { TopicDescription } from '../api/admin-topics.ts';
-import type { CallOptions } from '../api/calls.ts';
+import type { CallOptions, CloseOptions } from '../api/calls.ts';
 import type { ConsumerOptions, SeekTarget, StartPosition } from '../api/consumer.ts';
 import type { ConsumerRecord, RecordPlace } from '../api/records.ts';
 import type * as api from '../api/replay.ts';
@@ -125,6 +125,8 @@ export class Replay<K, V> implements api.Replay<K, V> {
     options: ReplayOptions<Serialization, Serialization>,
     deps: ReplayDeps<K, V>,
   ) {
+    if (Object(options).topics !== undefined)
+      throw argumentError('a replay has no `topics`; name them in its first argument');
     const { from = 'earliest', onIncomplete = 'warn', ...others } = options;
     this.#topics = topicsOf(topics);
     this.#from = from;
@@ -257,8 +259,8 @@ export class Replay<K, V> implements api.Replay<K, V> {
     this.#closed();
   }
 
-  async close(): Promise<void> {
-    await this.#consumer.close();
+  close(options?: CloseOptions): Promise<void> {
+    return this.#consumer.close(options);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -11,7 +11,7 @@ import { headerText } from '../consumer/record-headers.ts';
 import { Deadline } from '../deadline.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
-import { milliseconds, onlyKnown, text } from '../options.ts';
+import { closeWith, milliseconds, onlyKnown, text } from '../options.ts';
 import { Producer } from '../producer/producer.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
 import { headersOf } from '../producer/record-encoder.ts';
@@ -128,8 +128,7 @@ export class Requester<
   }
 
   close(options?: CloseOptions): Promise<void> {
-    this.#deps.unknown.check('`close`', options, { signal: true });
-    return this.#closing.run(options?.signal, (signal) => this.#close(signal));
+    return closeWith(options, (given) => this.#closing.run(given, (signal) => this.#close(signal)));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

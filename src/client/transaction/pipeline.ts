@@ -14,6 +14,7 @@ import type { Job } from '../group/run/partition-jobs.ts';
 import { RecordRunner } from '../group/run/record-runner.ts';
 import { type RunSettings, runSettings } from '../group/run/run-options.ts';
 import { isPromise } from '../is-promise.ts';
+import { closeWith } from '../options.ts';
 import type { EncodedRecord, Outbox } from '../producer/outbox.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
 import type { AnyOutgoing } from '../producer/record-encoder.ts';
@@ -114,10 +115,13 @@ export class RunningPipeline {
     });
   }
 
-  async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
-    this.#deps.unknown.check('`close`', options, { signal: true });
+  close(options?: { readonly signal?: AbortSignal }): Promise<void> {
+    return closeWith(options, (signal) => this.#close(signal));
+  }
+
+  async #close(signal: AbortSignal | undefined): Promise<void> {
     try {
-      await this.#driver.close(options?.signal);
+      await this.#driver.close(signal);
     } finally {
       await this.#transactor.close();
       this.#deps.onClosed();

@@ -11,7 +11,7 @@ import { Closing } from '../closing.ts';
 import { Deadline } from '../deadline.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { KeyedMutex } from '../keys/keyed-mutex.ts';
-import { partitionIndex, text, topicName, wholeNumber } from '../options.ts';
+import { closeWith, partitionIndex, signalOf, text, topicName, wholeNumber } from '../options.ts';
 import type { ProducerDeps } from '../producer/outbox.ts';
 import { TransactionCall } from './transaction-call.ts';
 import { Transactor } from './transactor.ts';
@@ -79,7 +79,7 @@ export class TransactionalProducer<
       throw argumentError(
         'transactions of one producer cannot be nested; pass on `tx`, or use a second producer',
       );
-    const signal = this.#deps.unknown.signalOf('`transaction`', options);
+    const signal = signalOf('`transaction`', options);
     signal?.throwIfAborted();
     const call = new TransactionCall(signal);
     const running = this.#inTurn(call, () => this.#run(work, call));
@@ -89,23 +89,23 @@ export class TransactionalProducer<
     return await call.outcomeOf(running);
   }
 
-  send(_record: never): Promise<never> {
+  // These three are not in the public type. They tell a JavaScript program what to do.
+  send(): Promise<never> {
     return Promise.reject(outside('send'));
   }
 
-  sendBatch(_records: never): Promise<never> {
+  sendBatch(): Promise<never> {
     return Promise.reject(outside('sendBatch'));
   }
 
-  schedule(_record: never): Promise<never> {
+  schedule(): Promise<never> {
     return Promise.reject(noSchedules());
   }
 
   close(options?: SendOptions): Promise<void> {
-    this.#deps.unknown.check('`close`', options, { signal: true });
     if (isInTransactionOf(this)) this.#abandoned.abort(closedError('producer'));
     this.#beginTimeout();
-    return this.#closing.run(options?.signal, (signal) => this.#close(signal));
+    return closeWith(options, (given) => this.#closing.run(given, (signal) => this.#close(signal)));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -189,16 +189,14 @@ export class TransactionalProducer<
     let lastOffsets = Promise.resolve();
     const tx: Transaction<InputOf<K>, InputOf<V>> = {
       send: (record, options) =>
-        add(() =>
-          outbox.send(requireUnscheduled(record), this.#deps.unknown.signalOf('`send`', options)),
-        ),
+        add(() => outbox.send(requireUnscheduled(record), signalOf('`send`', options))),
       sendBatch: (records, options) =>
         isNone(records)
           ? Promise.resolve([])
           : add(() =>
               outbox.sendBatch(
                 listOf(records).map(requireUnscheduled),
-                this.#deps.unknown.signalOf('`sendBatch`', options),
+                signalOf('`sendBatch`', options),
               ),
             ),
       commitOffsets: (group, offsets) =>

@@ -60,7 +60,8 @@ export const groupChanges: Readonly<Record<GroupChange, Change>> = {
       ],
       typed: topic,
       async apply() {
-        succeeded(await admin.deleteGroupOffsets(group, committed));
+        const places = committed.map(({ partition }) => ({ topic, partition }));
+        succeeded(await admin.deleteGroupOffsets(group, places));
         return `Deleted the offsets of ${topic}.`;
       },
     };

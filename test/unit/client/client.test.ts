@@ -1,7 +1,9 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
+import { Broker } from '../../../src/broker/broker.ts';
 import { openClient } from '../../../src/client/client.ts';
 import { connect } from '../../../src/client/connect.ts';
-import { brokerWorld, clientWorld } from '../../support/client-world.ts';
+import { adminMethods } from '../../../src/rpc/api/services.ts';
+import { anotherClient, brokerWorld, clientWorld } from '../../support/client-world.ts';
 
 test('connecting fails at once when nobody is there, and says what to check', async () => {
   const { env, wire: transport, run } = await brokerWorld();
@@ -9,6 +11,74 @@ test('connecting fails at once when nobody is there, and says what to check', as
   await expect(run(opening)).rejects.toThrow(
     /no broker can be reached at nowhere:9095 .*gRPC listener/,
   );
+});
+
+describe('the level of the cluster', () => {
+  async function worldAt(level: number | undefined) {
+    const world = await brokerWorld({ nodes: 2 });
+    const { response } = adminMethods.getCapabilities;
+    const metadataVersions = level === undefined ? undefined : { level, brokers: [] };
+    world.wire.aroundCall = async (_, send) =>
+      response.encode({ ...response.decode(await send()), metadataVersions });
+    return world;
+  }
+
+  test.each([
+    [7, 'metadata.version 7'],
+    [2, 'metadata.version 2'],
+    [undefined, 'an old metadata.version'],
+  ])('%s is refused after one call, with the way on', async (level, named) => {
+    const world = await worldAt(level);
+    const error = await anotherClient(world).catch((error) => error);
+    expect(error).toMatchObject({ code: 'UNSUPPORTED_VERSION', retriable: false });
+    expect(error.message).toContain(`the cluster at ${world.cluster.addresses[0]} has ${named}`);
+    expect(error.message).toMatch(/needs 8 .*update the nodes.*client and command of 0\.5\.0/);
+    await world.pass(5_000);
+    expect(world.wire.calls).toEqual(['GetCapabilities']);
+  });
+
+  test.each([8, 9, 10])('%s is taken', async (level) => {
+    await expect(anotherClient(await worldAt(level))).resolves.toBeDefined();
+  });
+});
+
+describe('a node that listens and has not yet registered', () => {
+  async function starting() {
+    const world = await brokerWorld({ nodes: 2 });
+    await world.cluster.killNode(2);
+    const [reached, goOn] = [Promise.withResolvers(), Promise.withResolvers()];
+    const { start } = Broker.prototype;
+    using _ = vi.spyOn(Broker.prototype, 'start').mockImplementation(async function (given) {
+      reached.resolve();
+      await goOn.promise;
+      await start.call(this, given);
+    });
+    void world.cluster.servers.start(2, {});
+    await world.run(reached.promise);
+    return { ...world, goOn: goOn.resolve, brokers: world.cluster.addresses.toReversed() };
+  }
+
+  test('is waited for', async () => {
+    const { brokers, goOn, ...world } = await starting();
+    world.env.timers.after(2_000, goOn);
+    const client = await anotherClient(world, { brokers: [brokers[0]] });
+    expect((await world.run(client.admin().capabilities())).nodeId).toBe(2);
+  });
+
+  test('is passed over for one that has started', async () => {
+    const { brokers, ...world } = await starting();
+    const client = await anotherClient(world, { brokers });
+    expect((await world.run(client.admin().capabilities())).nodeId).toBe(1);
+  });
+
+  test('counts as unreachable in the end, and not as old', async () => {
+    const { brokers, ...world } = await starting();
+    await expect(anotherClient(world, { brokers: [brokers[0]] })).rejects.toMatchObject({
+      code: 'NETWORK_EXCEPTION',
+      retriable: true,
+      message: expect.stringContaining(`no broker can be reached at ${brokers[0]}`),
+    });
+  });
 });
 
 test('options that make no sense are refused', async () => {

@@ -15,27 +15,89 @@ test('a list of partitions is read, and no others', async () => {
   );
 });
 
-test('each unknown option is told once', async () => {
-  const { client, admin, run, warnings } = await groupWorld();
-  const producer = client.producer();
-  for (const _ of [1, 2]) {
-    await run(producer.send({ ...T0, value: 'x', header: {} }, { timeout: 1 }));
-    client.consumer({ topics: [{ topic: 't', offset: 3 }] });
-    await run(admin.listTopics({ validateOnly: true }));
-    await run(client.projection('t', { initial: 0, apply() {}, from: 'latest' }).close());
-  }
-  expect(warnings().map((line) => /has no `(\w+)`/.exec(line)[1])).toEqual([
-    ...['timeout', 'header', 'offset', 'validateOnly', 'from'],
-  ]);
+const refusalOf = (name: string) => ({
+  code: 'INVALID_ARGUMENT',
+  message: expect.stringContaining(`has no \`${name}\``),
 });
 
-test('`close` of queues and projections warns of an unknown option', async () => {
-  const { client, run, warnings } = await groupWorld();
-  const database = { load() {}, clear() {}, write() {} };
-  await run(client.queue('q').close({ force: true }));
-  await run(client.projection('t', { initial: 0, apply() {} }).close({ save: false }));
-  await run(client.databaseProjection('t', database).close({ timeout: 1 }));
-  expect(warnings().join()).toMatch(/no `force`.*no `save`.*no `timeout`/);
+test('a call with an unknown option rejects, and does nothing', async () => {
+  const { client, cluster, admin, run, pass, wire } = await groupWorld();
+  const [producer, transactional] = [client.producer(), client.producer({ transactionalId: 'x' })];
+  const record = { ...T0, value: 'x' };
+  const calls = {
+    timeout: () => producer.send(record, { timeout: 1 }),
+    acks: () => producer.sendBatch([record], { acks: 1 }),
+    header: () => producer.send({ ...record, header: {} }),
+    wait: () => producer.flush({ wait: true }),
+    retries: () => transactional.transaction((tx) => tx.send(record), { retries: 1 }),
+    dryRun: () => admin.deleteTopics(['t'], { dryRun: true }),
+    configs: () => admin.alterConfigs([{ name: 't', configs: {} }]),
+    offset: () => admin.resetGroupOffsets('g', [{ ...T0, offset: 1 }]),
+    partitionId: () => admin.deleteGroupOffsets('g', [{ topic: 't', partitionId: 0 }]),
+    moves: () => admin.reassignPartitions({ moves: [] }),
+  };
+  wire.calls.length = 0;
+  for (const [name, call] of Object.entries(calls))
+    await expect(run(call())).rejects.toMatchObject(refusalOf(name));
+  await pass(1_000);
+  expect(wire.calls).toEqual([]);
+  const sending = transactional.transaction((tx) => tx.send(record, { timeout: 1 }));
+  await expect(run(sending)).rejects.toMatchObject(refusalOf('timeout'));
+  expect(await cluster.values('t')).toEqual([]);
+});
+
+test('a reader with an unknown option is not made', async () => {
+  const { client } = await groupWorld();
+  const projection = { initial: 0, apply() {} };
+  for (const [make, message] of [
+    [() => client.consumer({ topics: [{ topic: 't', offset: 3 }] }), 'has no `offset`'],
+    [() => client.projection('t', { ...projection, from: 'latest' }), 'no `from`; it reads all'],
+    [() => client.projection('t', { ...projection, topics: ['u'] }), 'has no `topics`'],
+    [() => client.replay('t', { topics: ['u'] }), 'no `topics`; name them in its first argument'],
+  ])
+    expect(make).toThrow(message);
+});
+
+test.each(
+  Object.entries({
+    consumer: (client) => client.consumer({ topics: ['t'] }),
+    member: (client) => client.consumer({ group: 'g', topics: ['t'] }),
+    pipeline: (client) => client.pipeline({ group: 'g', topics: ['t'] }, () => {}),
+    queue: (client) => client.queue('q'),
+    replay: (client) => client.replay('t'),
+    projection: (client) => client.projection('t', { initial: 0, apply() {} }),
+    'database projection': (client) =>
+      client.databaseProjection('t', { load() {}, clear() {}, write() {} }),
+  }),
+)('`close` of a %s with an unknown option closes, and then rejects', async (_, make) => {
+  const { client, run } = await groupWorld();
+  const running = make(client);
+  await expect(run(running.close({ force: true }))).rejects.toMatchObject(refusalOf('force'));
+  await run(running.done);
+});
+
+test.each(['producer', 'client'])(
+  '`close` of a %s with an unknown option sends what waits, and then rejects',
+  async (kind) => {
+    const { client, cluster, run } = await groupWorld();
+    const producer = client.producer({ lingerMs: 60_000 });
+    void producer.send({ ...T0, value: 'x' });
+    const closing = { producer, client }[kind].close({ force: true });
+    await expect(run(closing)).rejects.toMatchObject(refusalOf('force'));
+    expect(await cluster.values('t')).toEqual(['x']);
+    await expect(producer.send({ ...T0, value: 'y' })).rejects.toMatchObject({ code: 'CLOSED' });
+  },
+);
+
+test('an argument that is no object stands for no options, unless it could mean one', async () => {
+  const { client, cluster, admin, run } = await groupWorld();
+  const producer = client.producer();
+  const records = ['a', 'b'].map((value) => ({ ...T0, value }));
+  await run(Promise.all(records.map(producer.send.bind(producer))));
+  await expect(admin.deleteTopics(['t'], true)).rejects.toThrow('must be an object');
+  expect(await run(admin.describeQuorum(0))).toBeDefined();
+  await run(client.close('SIGTERM'));
+  expect(await cluster.values('t')).toEqual(['a', 'b']);
 });
 
 test('a record that was read may be sent as it is, and its headers read as text', async () => {

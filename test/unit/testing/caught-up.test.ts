@@ -65,6 +65,7 @@ test('a timeout says what holds up the jobs of a queue', async () => {
 test('a listener that is no address is refused by its name', async () => {
   await expect(startBroker({ kafka: true as never })).rejects.toThrow('`kafka` must be an address');
   await expect(startBroker({ grpc: 0 as never })).rejects.toThrow('`grpc` must be an address');
+  await expect(startBroker({ port: 1 } as never)).rejects.toThrow('`startBroker` has no `port`');
 });
 
 test('a queue has caught up when no job is unfinished', async () => {

@@ -1,7 +1,7 @@
 import type { RunOptions } from '../../api/group.ts';
 import type { AnyRecord } from '../../client-env.ts';
 import { argumentError } from '../../errors.ts';
-import { milliseconds, oneOf, wholeNumber } from '../../options.ts';
+import { milliseconds, oneOf, onlyKnown, wholeNumber } from '../../options.ts';
 
 export interface RunSettings {
   readonly concurrency: number;
@@ -19,6 +19,7 @@ export const runOptionNames: { readonly [name in keyof Required<RunOptions>]: tr
 
 /** Checks the options and fills in what is not given. */
 export function runSettings(options: RunOptions<AnyRecord>): RunSettings {
+  onlyKnown('`run`', options, runOptionNames);
   const { concurrency = 16, order = 'key', timeoutMs, onError } = options;
   if (onError !== undefined && typeof onError !== 'function')
     throw argumentError("option `onError` must be a function that returns 'retry' or 'skip'");

@@ -4,7 +4,6 @@ import { AdminCalls } from '../../../../src/client/admin/admin-calls.ts';
 import type { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
 import { ClusterMetadata } from '../../../../src/client/cluster/cluster-metadata.ts';
 import { LeaderCalls } from '../../../../src/client/cluster/leader-calls.ts';
-import { UnknownOptions } from '../../../../src/client/options.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { toErrorMessage } from '../../../../src/rpc/error-message.ts';
 import { silentLogger } from '../../../../src/telemetry/logger.ts';
@@ -25,17 +24,7 @@ function setUp(response: unknown) {
   const metadata = new ClusterMetadata({ requestTimeoutMs: 2000, maxAgeMs: 60_000 }, env, channels);
   const leaders = new LeaderCalls(env, channels, metadata);
   return {
-    admin: createAdmin(
-      new AdminCalls(
-        30_000,
-        env,
-        channels,
-        leaders,
-        new UnknownOptions(silentLogger),
-        silentLogger,
-      ),
-      undefined,
-    ),
+    admin: createAdmin(new AdminCalls(30_000, env, channels, leaders, silentLogger), undefined),
     calls,
   };
 }

@@ -13,10 +13,9 @@ test('no method of the admin throws synchronously, whatever it is given', async 
     await expect(call()).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
 });
 
-test('an unknown option is refused, unless a release has accepted it in that call', async () => {
-  const { client, run } = await clientWorld();
-  await run(client.admin().listTopics({ timeout: 1 }));
-  for (const call of ['listQueues', 'listUsers'])
+test('an unknown option is refused', async () => {
+  const { client } = await clientWorld();
+  for (const call of ['listTopics', 'listQueues', 'listUsers'])
     await expect(client.admin()[call]({ timeout: 1 })).rejects.toThrow(
       `\`${call}\` has no \`timeout\`; it has signal, timeoutMs`,
     );

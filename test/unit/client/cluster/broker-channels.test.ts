@@ -100,13 +100,13 @@ test('a signal ends a call, also between two attempts', async () => {
 
 test('a first call that is refused gives no advice about the address', async () => {
   const { channels, run } = await setUp(['full:9095']);
-  const asked = run(channels.callFirst(adminMethods.getCapabilities, {}, { timeoutMs: 1000 }));
+  const asked = run(channels.greet({ timeoutMs: 1000 }));
   await expect(asked).rejects.toThrow(/full:9095 \(no memory\)$/);
 });
 
 test('the first call asks each broker once and names them all when none answers', async () => {
   const { channels, run, elapsedMs } = await setUp(['gone:1', 'lost:2']);
-  const asked = run(channels.callFirst(adminMethods.getCapabilities, {}, { timeoutMs: 1000 }));
+  const asked = run(channels.greet({ timeoutMs: 1000 }));
   await expect(asked).rejects.toMatchObject({ code: 'NETWORK_EXCEPTION' });
   await expect(asked).rejects.toThrow(/gone:1 \(.*\), lost:2 \(.*\).*does TLS match/);
   const { cause } = (await asked.catch((error: unknown) => error)) as Error;
@@ -123,7 +123,7 @@ test('a broker that hangs does not hold up the first call, and is not asked firs
     'gone:9095',
     '127.0.0.2:9095',
   ]);
-  const first = channels.callFirst(adminMethods.getCapabilities, {}, { timeoutMs: 10_000 });
+  const first = channels.greet({ timeoutMs: 10_000 });
   expect((await run(first)).nodeId).toBe(2);
   expect((await ask()).nodeId).toBe(2);
   expect(elapsedMs()).toBeLessThan(1_000);

@@ -1,7 +1,5 @@
 import { expect, test } from 'vitest';
 import { groupSettings } from '../../../../src/client/group/group-options.ts';
-import { UnknownOptions } from '../../../../src/client/options.ts';
-import { warningLogger } from '../../../../src/client/warnings.ts';
 
 const defaults = { requestTimeoutMs: 7 };
 const settingsOf = (more) => groupSettings({ group: 'g', topics: ['t'], ...more }, defaults);
@@ -41,16 +39,10 @@ test('a handler has the longest time that the protocol allows, unless the user l
   expect(settingsOf({ rebalanceTimeoutMs: 5 }).session.rebalanceTimeoutMs).toBe(5);
 });
 
-test.each(['group', 'instanceId'])(
-  'half a surrogate pair in `%s` works, and warns once',
-  (name) => {
-    const lines = [];
-    const unknown = new UnknownOptions(warningLogger((line) => lines.push(line)));
-    const sessionOf = (id) =>
-      groupSettings({ group: 'g', topics: ['t'], [name]: id }, { ...defaults, unknown }).session;
-    sessionOf('a\u{1f600}');
-    expect(lines).toEqual([]);
-    for (const id of ['a\ud83d', 'a\ud83e']) expect(sessionOf(id)[name]).toBe(id);
-    expect(lines).toEqual([expect.stringContaining(`\`${name}\` has half a surrogate pair`)]);
-  },
-);
+test.each([
+  ['group', /^`group` has half a surrogate pair.*toWellFormed.*listGroups/],
+  ['instanceId', /^`instanceId` has half a surrogate pair.*toWellFormed/],
+])('half a surrogate pair in `%s` is refused', (name, message) => {
+  expect(settingsOf({ [name]: 'a\u{1f600}' }).session[name]).toBe('a\u{1f600}');
+  expect(() => settingsOf({ [name]: 'a\ud83d' })).toThrow(message);
+});

@@ -25,12 +25,14 @@ test('an append needs the version of its key, and 0 is one', async () => {
   expect(headerText(record, 'by')).toBe('ann');
 });
 
-test('an id that was cut within a character serves, with one warning', async () => {
-  const { store, run, values, warnings } = await keysWorld();
-  for (const id of ['a\ud83d', 'a\ud83d', 'b\ud83d'])
-    await run(store.append('k', [1], { ...ANY, id }));
-  expect(await values(store.read('k'))).toEqual([1, 1]);
-  expect(warnings()).toEqual([expect.stringContaining('half a surrogate pair')]);
+test('an id that was cut within a character is refused, as two could count as one', async () => {
+  const { store, run, values } = await keysWorld();
+  await expect(run(store.append('k', [1], { ...ANY, id: 'a\ud83d' }))).rejects.toMatchObject({
+    code: 'INVALID_ARGUMENT',
+    message: expect.stringMatching(/half a surrogate pair.*toWellFormed/),
+  });
+  await run(store.append('k', [2], { ...ANY, id: 'a\u{1f600}' }));
+  expect(await values(store.read('k'))).toEqual([2]);
 });
 
 test('appendMany writes and checks several keys, all or none', async () => {

@@ -127,12 +127,10 @@ test('a pause frees the queue for other partitions', async () => {
   expect(seen).toEqual([0, 1]);
 });
 
-test('an unknown option is told once, and a missing handler is refused', async () => {
-  const { join, run, warnings } = await groupWorld();
+test('an unknown option and a missing handler are refused', async () => {
+  const { join } = await groupWorld();
   const member = join();
-  member.stop();
-  for (const _ of [1, 2]) await run(member.run({ concurency: 2 }, () => {}));
-  expect(warnings()).toEqual([expect.stringContaining('`run` has no `concurency`')]);
+  await expect(member.run({ concurency: 2 }, () => {})).rejects.toThrow('has no `concurency`');
   await expect(member.run({})).rejects.toThrow('call `run(handler)` or `run(options, handler)`');
 });
 

@@ -131,7 +131,7 @@ function pruneTopics(
   return { steps, notes };
 }
 
-/** At metadata.version 5, only the name tells of the dead letters of a deleted queue. */
+/** Only the name tells of the dead letters of a queue that was deleted at metadata.version 5. */
 const isDependent = ({ name, type, hasDeadLetters }: ExistingTopic): boolean =>
   hasDeadLetters || name.endsWith(type === 'table' ? snapshotTableOf('') : deadLettersOf(''));
 

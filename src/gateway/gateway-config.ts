@@ -17,6 +17,6 @@ export const gatewaySettings: SettingGroup<GatewayConfig> = {
     default: 5_000,
     min: 0,
     max: 30_000,
-    doc: 'How long a node of a cluster waits at its stop for callers of Consume and Take to finish their records, whatever their leases. Jobs that run longer stay with their callers, from metadata.version 7. The node takes no new members or workers meanwhile. This comes before shutdown.timeout.ms.',
+    doc: 'How long a node of a cluster waits at its stop for callers of Consume and Take to finish their records, whatever their leases. Jobs that run longer stay with their callers. The node takes no new members or workers meanwhile. This comes before shutdown.timeout.ms.',
   }),
 };

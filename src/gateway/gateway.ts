@@ -48,9 +48,8 @@ const cursorOfMember = ({ cursor }: { readonly cursor: string }): MemberCursor |
 const cursorOfReader = ({ cursor, key }: ReadRequest): TopicCursor | undefined =>
   cursor === '' || key !== undefined ? undefined : topicCursor.read(cursor);
 
-/** An older version has taken the place of a node that does not know the call. */
-const hasNoSessions = ({ isRefused, code, errorCode }: RpcStatus): boolean =>
-  isRefused || errorCode === Errors.BROKER_STOPPING.code || code === RpcCode.UNIMPLEMENTED;
+const hasNoSessions = ({ isRefused, errorCode }: RpcStatus): boolean =>
+  isRefused || errorCode === Errors.BROKER_STOPPING.code;
 
 /** Serves `RecordService` with the ordinary client, which it runs on behalf of each caller. */
 export class Gateway {

@@ -119,7 +119,7 @@ export const LEASE_MS = { min: 1_000, usual: 60_000, max: 3_600_000 } as const;
 
 /**
  * `serial` rises with each response that has records. A successor inherits `leaseMs`. The `offsets`
- * are the locks of the response's jobs (`job-locks.ts`), which nodes before 0.4.0 ignore.
+ * are the locks of the response's jobs (`job-locks.ts`).
  */
 export const memberCursor: Token<'node' | 'user' | 'subject' | 'member' | 'serial' | 'leaseMs'> =
   new Token(4, notFrom('Consume or Take'), {

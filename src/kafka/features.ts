@@ -2,7 +2,7 @@ import { METADATA_VERSION } from '../model/features.ts';
 
 /**
  * Kafka clients see the metadata version under Varve's own name, because its levels differ from
- * those of Kafka's `metadata.version`. Under Kafka's name, Kafka's tools would print level 3 as the
+ * those of Kafka's `metadata.version`. Under Kafka's name, Kafka's tools would print level 8 as the
  * version of a Kafka or as unknown, and `kafka-features upgrade --release-version` would ask for
  * levels that mean nothing here.
  */
@@ -20,16 +20,8 @@ export const featureOf = (shown: string): string | undefined =>
 /** The names of all features that clients can see. */
 export const shownFeatures: readonly string[] = [...OWN_NAMES.values()];
 
-/**
- * Kafka's features that follow from the metadata version here, each with the level that it gets
- * with version 5.
- */
-export const FOLLOWING_FEATURES: ReadonlyMap<string, number> = new Map([
+/** Kafka's features whose levels are always the same here. */
+export const FIXED_FEATURES: ReadonlyMap<string, number> = new Map([
   ['share.version', 1],
   ['transaction.version', 2],
 ]);
-
-export const followingLevelsOf = (
-  features: Iterable<readonly [string, number]>,
-): ReadonlyMap<string, number> =>
-  (new Map(features).get(METADATA_VERSION) ?? 0) >= 5 ? FOLLOWING_FEATURES : new Map();

@@ -5,13 +5,8 @@ import type { CreatedTopic } from '../client/api/admin-topics.ts';
 import type { CallOptions, Outcome, ValidateOption } from '../client/api/calls.ts';
 import { DEDUPLICATION_WINDOW } from '../model/deduplication.ts';
 import type { TopicPartition } from '../model/ids.ts';
-import {
-  type Asking,
-  compressionImpacts,
-  moveImpacts,
-  tierImpacts,
-  topicSettingImpacts,
-} from './assess-impact.ts';
+import { type Asking, moveImpacts, tierImpacts, topicSettingImpacts } from './assess-impact.ts';
+import { impactsOfCompression } from './compression-impact.ts';
 import type { Impact } from './impact.ts';
 import { impactsOfAddingPartitions } from './queue-impact.ts';
 
@@ -110,9 +105,6 @@ export function inOrder<Step extends TopicStep>(steps: readonly Step[]): Step[] 
 
 const RANKS = { 'create-topic': 0, 'add-partitions': 2, 'change-replicas': 4 } as const;
 
-export const impactsOfCreation = (asking: Asking, name: string, set: Settings): Promise<Impact[]> =>
-  compressionImpacts(asking, name, set);
-
 /** For a topic that was just created with these settings. */
 export const adviceOn = async (asking: Asking, name: string, set: Settings): Promise<Impact[]> =>
   (await tierImpacts(asking, name, { set })).filter(({ deletes }) => !deletes);
@@ -159,7 +151,7 @@ async function impactsOf(
   const { name } = step;
   switch (step.action) {
     case 'create-topic':
-      return await impactsOfCreation(asking, name, step.set);
+      return impactsOfCompression(name, step.set);
     case 'configure-topic':
       return await topicSettingImpacts(asking, name, step);
     case 'add-partitions': {

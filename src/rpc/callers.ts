@@ -26,10 +26,7 @@ export const onBehalfOf = ({
 }: Omit<Caller, 'signal'>): string =>
   `${new URLSearchParams({ principal, clientId: clientId.slice(0, MAX_CLIENT_ID), host })}${isPolling ? '&polling' : ''}`;
 
-/**
- * The caller whose request another node passes on. Use it only for calls on the peer listener. A
- * node of an older version names no caller.
- */
+/** The caller whose request another node passes on. Use it only for calls on the peer listener. */
 export function forwardedCaller({ onBehalfOf: text, signal }: CallContext): Caller {
   const fields = new URLSearchParams(text);
   return {

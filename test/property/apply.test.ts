@@ -8,7 +8,6 @@ import { aclsOf } from '../../src/model/grants.ts';
 import { covers, unionOf } from '../../src/model/queue-filter.ts';
 import { clientWorld } from '../support/client-world.ts';
 import { effort } from '../support/effort.ts';
-import { atLevel } from '../support/older-level.ts';
 import '../support/property-seed.ts';
 import { apply } from '../unit/apply/applying.ts';
 
@@ -167,22 +166,19 @@ async function deploy(admin, { file, prune, stopAfter, isAltered }) {
   expect((await apply(admin, await print(admin, file.prefixes), true)).steps).toEqual([]);
 }
 
-test.each([6, 7])(
-  'at level %i an interrupted apply converges, prunes only its own, and prints back',
-  async (level) => {
-    await fc.assert(
-      fc.asyncProperty(deploys, async (all) => {
-        const { run, client } = await atLevel(level, clientWorld);
-        for (const each of all) await run(deploy(client.admin(), each));
-        const printed = await run(print(client.admin()));
-        const empty = await clientWorld();
-        await empty.run(apply(empty.client.admin(), printed));
-        expect((await empty.run(apply(empty.client.admin(), printed))).steps).toEqual([]);
-        expect((await empty.run(inventory(empty.client.admin()))).sort()).toEqual(
-          (await run(inventory(client.admin()))).sort(),
-        );
-      }),
-      { numRuns: effort(75), endOnFailure: true },
-    );
-  },
-);
+test('an interrupted apply converges, prunes only its own, and prints back', async () => {
+  await fc.assert(
+    fc.asyncProperty(deploys, async (all) => {
+      const { run, client } = await clientWorld();
+      for (const each of all) await run(deploy(client.admin(), each));
+      const printed = await run(print(client.admin()));
+      const empty = await clientWorld();
+      await empty.run(apply(empty.client.admin(), printed));
+      expect((await empty.run(apply(empty.client.admin(), printed))).steps).toEqual([]);
+      expect((await empty.run(inventory(empty.client.admin()))).sort()).toEqual(
+        (await run(inventory(client.admin()))).sort(),
+      );
+    }),
+    { numRuns: effort(75), endOnFailure: true },
+  );
+});

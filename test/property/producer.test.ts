@@ -42,7 +42,6 @@ const stories = fc.record({
   bufferBytes: fc.constantFrom(4_096, 4_096, 1_000_000),
   /** The calls before which node 2 dies and returns. */
   outage: fc.option(fc.tuple(fc.nat(40), fc.nat(120))),
-  hasOrderedAppends: fc.constantFrom(true, true, false),
   flushAt: fc.nat(60),
 });
 
@@ -54,7 +53,6 @@ async function play(story) {
   const [produce, append] = [[...story.produceFaults], [...story.appendFaults]];
   wire.onProduce = () => produce.pop() ?? 'answer';
   wire.onAppend = () => append.pop() ?? 'answer';
-  wire.hasOrderedAppends = story.hasOrderedAppends;
   const after = (ms, act) => void env.timers.after(ms, act);
   const value = {
     serialize({ at, bytes, serializerMs }) {

@@ -162,7 +162,7 @@ function startReaders(client: Client) {
   const member = client.consumer({ group: 'readers', topics: ['in'], commitIntervalMs: 20 });
   const queue = client.queue('workers', strings);
   const pipeline = client.pipeline(
-    { group: 'pipeline', topics: ['in'], commitEveryMs: 20, ...strings },
+    { group: 'pipeline', topics: ['in'], commitIntervalMs: 20, ...strings },
     ({ value }, out) => {
       for (const partition of [0, 1]) out.send({ topic: 'out', partition, value });
     },

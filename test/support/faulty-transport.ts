@@ -69,12 +69,6 @@ export class FaultyTransport implements Transport {
   ) => send();
   /** How long records are under way to a reader. */
   fetchLatencyMs = 0;
-  /** False hides the windows of a fetch from the broker, as if it were older than 0.5.0. */
-  hasFetchWindows = true;
-  /** False hides that a broker keeps appends in order, as if it were older than 0.5.0. */
-  hasOrderedAppends = true;
-  /** False refuses `WatchMetadata`, as brokers before 0.5.0 do. */
-  hasMetadataWatch = true;
   /** The credit that a producer begins with, in place of the broker's. */
   produceCreditBytes: number | undefined;
   readonly produced: ProduceRequest[] = [];
@@ -114,13 +108,9 @@ export class FaultyTransport implements Transport {
         return await this.aroundCall(method, () => channel.unary(path, request, callOptions));
       },
       stream: (path, events, routing) =>
-        this.#open((own) => channel.stream(this.#served(path), own, routing), nodeId, path, events),
+        this.#open((own) => channel.stream(path, own, routing), nodeId, path, events),
       close: () => channel.close(),
     };
-  }
-
-  #served(path: string): string {
-    return this.hasMetadataWatch ? path : path.replace('WatchMetadata', 'Unknown');
   }
 
   #open(
@@ -192,8 +182,6 @@ export class FaultyTransport implements Transport {
     return {
       toBroker: (message) => {
         const { appends } = request.decode(new Uint8Array(message));
-        if (!this.hasOrderedAppends && appends.some(({ after }) => after !== undefined))
-          throw new Error('an older broker would ignore `after`');
         const action = this.onAppend({ appends });
         dropsResponse ||= action === 'drop after';
         if (action === 'drop before') stream.fail(BROKEN);
@@ -211,8 +199,7 @@ export class FaultyTransport implements Transport {
       },
       toClient: (message) => {
         if (dropsResponse) stream.fail(BROKEN);
-        else if (this.hasOrderedAppends) toClient(message);
-        else toClient(response.encode({ appends: response.decode(message).appends }));
+        else toClient(message);
       },
     };
   }
@@ -223,8 +210,7 @@ export class FaultyTransport implements Transport {
       toBroker: (message) => {
         const request = fetchMethod.request.decode(message);
         this.fetches.push(request);
-        const older = { ...request, windowBytes: 0, windowUpdates: [] };
-        toBroker(this.hasFetchWindows ? message : fetchMethod.request.encode(older));
+        toBroker(message);
       },
       toClient: (message) => {
         const { partitions } = fetchMethod.response.decode(message);

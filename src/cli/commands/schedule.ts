@@ -111,11 +111,10 @@ export function addSchedule(program: Command, context: CommandContext): void {
   );
 }
 
-/** A user who may only write cannot look, and neither can one of a cluster that is not upgraded. */
+/** A user who may only write cannot look. */
 const lookUp = (admin: Admin, topic: string, id: string, call: CallOptions) =>
   findSchedule(admin, topic, id, call).catch((error) => {
-    if (['TOPIC_AUTHORIZATION_FAILED', 'UNSUPPORTED_VERSION'].includes(error?.code))
-      return 'unknown' as const;
+    if (error?.code === 'TOPIC_AUTHORIZATION_FAILED') return 'unknown' as const;
     throw error;
   });
 

@@ -19,7 +19,7 @@ export async function noteKept(
   { errors, signal }: CommandContext,
 ): Promise<void> {
   const kept = await admin.listDeletedTopics({ signal }).catch((error: unknown) => {
-    // The command has done its work, and a broker of an earlier version keeps nothing.
+    // The command has done its work.
     if (!VarveError.is(error)) throw error;
     return [];
   });

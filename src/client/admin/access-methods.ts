@@ -34,7 +34,7 @@ const ACLS_AT_A_TIME = 1_000;
 const REQUEST_CHARACTERS = 300_000;
 
 export function accessMethods(calls: AdminCalls, admin: Admin): AccessMethods {
-  /** A revocation may be urgent, so it goes on without a response. An older broker has none. */
+  /** A revocation may be urgent, so it goes on without a response. */
   async function warnOfHolds(
     endedBy: Partial<AccessChange>,
     onHoldsEnd: RevokeOptions['onHoldsEnd'],

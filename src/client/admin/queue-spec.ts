@@ -190,13 +190,7 @@ function textsOf(what: string, given: string | readonly string[], hint = ''): st
   throw argumentError(`${what} must be a text or a list of at least one text${hint}`);
 }
 
-type QueueStatus =
-  | 'altered'
-  | 'redriveTopic'
-  | 'leaderIds'
-  | 'unheldTopics'
-  | 'redriveFence'
-  | 'hasSettledLetters';
+type QueueStatus = 'altered' | 'redriveTopic' | 'leaderIds' | 'unheldTopics' | 'hasSettledLetters';
 
 const limitsIn = ({ rate, concurrency }: KeyLimits): NonNullable<QueueSettings['perKey']> => ({
   rate: rate

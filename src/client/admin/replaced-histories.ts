@@ -12,9 +12,8 @@ import type { DeletedTopicListing } from '../../rpc/generated/varve/v1/admin.ts'
 export function historyAdvice(replaced: readonly DeletedTopicListing[]): Advice[] {
   const stores = replaced.filter(({ keyIndex }) => keyIndex === 'events');
   const snapshots = new Set(stores.map(({ name }) => snapshotTableOf(name)));
-  // An older broker does not tell the kind.
   const keyed = replaced.filter(
-    ({ name, keyIndex }) => keyIndex !== 'none' && keyIndex !== 'lookup' && !snapshots.has(name),
+    ({ name, keyIndex }) => (keyIndex === 'events' || keyIndex === 'table') && !snapshots.has(name),
   );
   // One without any time was purged on request, and only waits for its dead letters.
   const kept = keyed.filter(({ deletedAtMs, purgeAtMs }) => purgeAtMs > deletedAtMs);

@@ -4,7 +4,6 @@ import type { OpenTransaction, TransactionListing } from '../api/admin-transacti
 import type { CallOptions } from '../api/calls.ts';
 import { VarveError } from '../errors.ts';
 
-const STATE_TOPIC = '__transaction_state';
 const DEFAULT_MAX_TIMEOUT_MS = 15 * 60_000;
 /** The markers of a transaction that has timed out take a moment. */
 const GRACE_MS = 5_000;
@@ -186,31 +185,15 @@ async function confirm(
   };
 }
 
-/**
- * A list lacks the ids of a partition of the coordinators that has no leader, or changes it, and
- * brokers before 0.4.0 do not say so.
- */
+/** The list has an error if it lacks a partition of the coordinators, as one without a leader. */
 async function askAllCoordinators(
   admin: Surveyor,
   suspects: readonly OpenTransaction[],
   options: CallOptions,
 ): Promise<{ readonly unknown: readonly OpenTransaction[]; readonly doubt: string }> {
-  const describe = async () => (await admin.describeTopics([STATE_TOPIC], options))[0]!;
-  const before = await describe();
   const known = await admin.listTransactions({ ...options, onlyOpen: true });
-  const after = await describe();
   const unknown = await unknownOf(admin, suspects, known.transactions, options);
-  const error = [...known.errors, before.error, after.error].find(
-    (each) => each !== undefined && each.code !== 'UNKNOWN_TOPIC_OR_PARTITION',
-  );
-  if (error !== undefined) return { unknown, doubt: error.message };
-  const unsteady = after.partitions.find(
-    ({ leaderId, leaderEpoch }, at) =>
-      leaderId < 0 || leaderEpoch !== before.partitions[at]?.leaderEpoch,
-  );
-  if (unsteady === undefined) return { unknown, doubt: '' };
-  const trouble = unsteady.leaderId < 0 ? 'has no leader' : 'has just changed its leader';
-  return { unknown, doubt: `${STATE_TOPIC}-${unsteady.partition} ${trouble}` };
+  return { unknown, doubt: known.errors[0]?.message ?? '' };
 }
 
 /** The default for a caller who may not read the settings of brokers. */

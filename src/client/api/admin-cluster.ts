@@ -28,7 +28,7 @@ export interface Capabilities {
   readonly maxMessageBytes: number;
   /** The names of the optional parts of the API that it serves. */
   readonly features: readonly string[];
-  /** How far an upgrade has come. Missing from older brokers. */
+  /** How far an upgrade has come. */
   readonly metadataVersions?: MetadataVersions | undefined;
   /** How long a deleted topic can be undeleted; 0 if not at all. */
   readonly deletedRetentionMs?: number | undefined;
@@ -88,7 +88,7 @@ export interface SurveyedBroker extends Broker {
   readonly machine?: string;
   /** The broker's version of Varve. Undefined if it does not respond. */
   readonly version: string | undefined;
-  /** The highest metadata.version that it knows. Undefined if only older brokers answer. */
+  /** The highest metadata.version that it knows. Undefined if no broker responds. */
   readonly maxLevel: number | undefined;
 }
 
@@ -103,7 +103,7 @@ export interface ClusterSurvey {
    * the last known ones.
    */
   readonly isStale: boolean;
-  /** The level that the cluster uses. Undefined if only older brokers answer. */
+  /** The level that the cluster uses. Undefined if no broker responds. */
   readonly metadataVersion: number | undefined;
   /** Sorted by node id. */
   readonly brokers: readonly SurveyedBroker[];

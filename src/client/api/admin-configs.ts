@@ -10,10 +10,7 @@ export interface ConfigEntry {
   readonly source: 'topic' | 'node' | 'cluster' | 'broker' | 'default' | 'unknown';
   /** What the setting does. */
   readonly documentation: string;
-  /**
-   * The value that counts if this one is unset. Missing for a built-in value, and from older
-   * brokers.
-   */
+  /** The value that counts if this one is unset. Missing for a built-in value. */
   readonly fallback?: string | undefined;
 }
 
@@ -48,7 +45,7 @@ export interface ConfigMethods {
   /**
    * The settings of topics, and where each value comes from.
    *
-   * @param options `keys` asks for only these settings. Older brokers tell all.
+   * @param options `keys` asks for only these settings.
    */
   describeConfigs(
     topics: readonly string[],

@@ -61,7 +61,7 @@ export interface HealthMethods {
 
   /**
    * The part of `checkHealth` that the brokers in service report of their own disks and replicas.
-   * It takes one call to each. Brokers before version 0.4.0 report nothing.
+   * It takes one call to each.
    *
    * With `withFenced`, fenced brokers that still run add their failed TLS handshakes. One that is
    * off delays the call by a second. They are not asked through a load balancer or the console.

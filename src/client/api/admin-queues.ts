@@ -333,8 +333,8 @@ export interface QueueMethods {
 
   /**
    * Moves the dead letters that a queue has now back to that queue alone. They get all attempts
-   * again. Each moves once, also if redrives overlap or are repeated; below `metadata.version` 6 at
-   * least once. It returns how many this call has moved, which after a failover may be too few.
+   * again. Each moves once, also if redrives overlap or are repeated. It returns how many this
+   * call has moved, which after a failover may be too few.
    */
   redrive(name: string, options?: RedriveOptions): Promise<number>;
 

@@ -20,19 +20,13 @@ export interface PartitionOffset extends TopicPartition {
   readonly timestampMs: number;
   /** The leader epoch that belongs to `offset`; -1 if unknown. */
   readonly leaderEpoch: number;
-  /**
-   * With `earliest`: compaction has dropped no tombstone from this offset on. 0 if the broker is
-   * too old to report it.
-   */
+  /** With `earliest`: compaction has dropped no tombstone from this offset on. */
   readonly tombstonesFrom: number;
-  /**
-   * With `earliest`: compaction has left one record for each key before this offset. 0 likewise.
-   */
+  /** With `earliest`: compaction has left one record for each key before this offset. */
   readonly compactedTo: number;
   /**
    * With `countFrom`: the records up to the last stable offset, without markers and aborted
-   * records. In a partition with transactions it is an estimate beyond the first 128 KiB. Missing
-   * if the broker is too old.
+   * records. In a partition with transactions it is an estimate beyond the first 128 KiB.
    */
   readonly recordCount?: number | undefined;
 }

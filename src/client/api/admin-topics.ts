@@ -130,7 +130,7 @@ export interface DeletedTopicListing {
   readonly purgeAtMs: number;
   /** How long it keeps records once it is back; -1 if their age deletes none. */
   readonly retentionMs: number;
-  /** The topic's `key.index`. Older brokers send neither this nor the next fields. */
+  /** The topic's `key.index`. */
   readonly keyIndex?: string | undefined;
   /** True if a topic in use has its name now. */
   readonly isNameTaken?: boolean | undefined;

@@ -71,17 +71,14 @@ export interface EraseOptions extends CallOptions {
   readonly expected?: Expected;
   /**
    * True fails with `POLICY_VIOLATION` and erases nothing if a queue has unfinished jobs or dead
-   * letters for the key's events, or may have. It needs `metadata.version` 7.
+   * letters for the key's events, or may have.
    */
   readonly ifFinished?: boolean;
 }
 
 /** The result of `erase`. */
 export interface Erased extends Appended {
-  /**
-   * The jobs that the erasure has dropped, for each queue that had some. Absent if the broker is
-   * older than 0.4.0.
-   */
+  /** The jobs that the erasure has dropped, for each queue that had some. */
   readonly unfinishedJobs?: readonly UnfinishedJobs[];
 }
 

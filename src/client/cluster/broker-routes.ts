@@ -133,7 +133,6 @@ export class BrokerRoutes {
       return new BalancedChannel(nodeId, shared, {
         clock: this.#clock,
         connect: (address) => this.#connect(address),
-        nodeIds: () => this.nodeIds,
         warn: (text) => this.#warn({ address: `${shared}` }, text),
       });
     const isGiven = this.#bootstrap.includes(name) || this.#settings.host !== undefined;

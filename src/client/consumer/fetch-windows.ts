@@ -4,7 +4,6 @@ import type { FetchBuffer } from './fetch-buffer.ts';
 import type { FetchConnection } from './fetch-connection.ts';
 import type { Lane } from './lane.ts';
 import type { PartitionReader } from './partition-reader.ts';
-import type { PrefetchBudget } from './prefetch-budget.ts';
 
 /** With smaller shares, the cost of each read would limit a topic with many partitions. */
 const MAX_SHARES = 256;
@@ -16,7 +15,6 @@ const REFILL_BYTES = 256 * 1024;
 export interface FetchWindowsDeps {
   readonly timers: Timers;
   readonly buffer: FetchBuffer;
-  readonly budget: PrefetchBudget;
   /** May grow and shrink. */
   readonly readers: readonly PartitionReader[];
   /** Readers without a link may have room now, or the buffer has shrunk. */
@@ -68,20 +66,14 @@ export class FetchWindows {
     this.#behind.delete(lane);
   }
 
-  /** A response for the lane's position has been buffered. */
-  arrived(lane: Lane, bytes: number, { hasWindow, hasMore }: ArrivalFacts): void {
+  /**
+   * A response for the lane's position has been buffered.
+   *
+   * @param hasMore whether the partition has records beyond the response
+   */
+  arrived(lane: Lane, bytes: number, hasMore: boolean): void {
     const link = lane.reader.link!;
-    const { buffer, budget } = this.#deps;
-    // Brokers before 0.5.0 send until they get a stop. That takes a round trip, so the streams get
-    // little credit while the reader is the slower side.
-    const mustStop = !hasWindow && 2 * buffer.bytes > this.#prefetchBytes;
-    budget.totalBytes = mustStop ? this.#backlogShare : this.#prefetchBytes;
-    if (hasWindow) link.windowBytes -= bytes;
-    else if (!link.isStopped) {
-      link.isStopped = mustStop && lane.bytes >= this.#backlogShare;
-      link.windowBytes = link.isStopped ? 0 : Number.POSITIVE_INFINITY;
-      if (link.isStopped) link.connection.stop(lane.reader);
-    }
+    link.windowBytes -= bytes;
     // A broker that may not send reports no new records either.
     this.#setBehind(lane, hasMore || link.windowBytes <= 0);
     if (this.excessBytes > 0) this.#adjustSoon();
@@ -142,8 +134,7 @@ export class FetchWindows {
     for (const lane of this.#toRefill) {
       const { link, topic, partition } = lane.reader;
       if (!this.hasRoom(lane)) continue;
-      if (link === undefined || link.isStopped) {
-        lane.reader.link = undefined;
+      if (link === undefined) {
         this.#deps.onChange();
         continue;
       }
@@ -155,11 +146,4 @@ export class FetchWindows {
     this.#toRefill.clear();
     for (const [connection, ofStream] of updates) connection.raiseWindows(ofStream);
   }
-}
-
-interface ArrivalFacts {
-  /** False if the broker is too old to know windows. */
-  readonly hasWindow: boolean;
-  /** The partition has records beyond the response. */
-  readonly hasMore: boolean;
 }

@@ -10,8 +10,6 @@ export interface ReaderLink {
   readonly leaderEpoch: number;
   /** Bytes that the broker may still send; below zero after a large batch. */
   windowBytes: number;
-  /** A broker without windows was told to stop. What is in flight is still accepted. */
-  isStopped: boolean;
 }
 
 /** The part of a partition that is to be read. */

@@ -13,13 +13,13 @@ const LEAST_GRANT_BYTES = 1024 * 1024;
  * would use it up. Only a buffer above its limit withholds some. Pure.
  */
 export class PrefetchBudget {
-  totalBytes: number;
+  readonly #totalBytes: number;
   readonly #members = new Set<PrefetchMember>();
   readonly #granted = new WeakSet<PrefetchMember>();
   #withheldBytes = 0;
 
   constructor(totalBytes: number) {
-    this.totalBytes = totalBytes;
+    this.#totalBytes = totalBytes;
   }
 
   /** So much is withheld that a stream may get no credit. */
@@ -63,6 +63,6 @@ export class PrefetchBudget {
   }
 
   get #shareBytes(): number {
-    return Math.ceil(this.totalBytes / Math.max(1, this.#members.size));
+    return Math.ceil(this.#totalBytes / Math.max(1, this.#members.size));
   }
 }

@@ -77,7 +77,7 @@ export function withFewCopies<Partition extends PartitionDescription>(
   return partitions.filter((each) => copiesOf(each) < Math.min(usual, brokerCount));
 }
 
-/** `metadata.version 5; node 1: 0.2.0, up to level 6; nodes 2, 3: …` */
+/** `metadata.version 8; node 1: 0.6.0, up to level 9; nodes 2, 3: …` */
 export function versionsText({ metadataVersion, brokers }: ClusterSurvey): string {
   const programs = Map.groupBy(brokers, ({ version = 'no answer', maxLevel }) =>
     maxLevel === undefined ? version : `${version}, up to level ${maxLevel}`,

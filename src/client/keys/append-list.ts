@@ -206,8 +206,7 @@ export class AppendList {
       list.bytes += bytes;
       listed.attempt = stream.send({ item, bytes, isInDoubt: false, order: { list, keyName } });
       sent.push(listed);
-      // An older broker carries out the appends of a request in any order.
-      if (stream.keepsOrder && listed.link!.next) next.push(listed.link!.next.item);
+      if (listed.link!.next) next.push(listed.link!.next.item);
     }
     return sent;
   }

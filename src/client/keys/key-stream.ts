@@ -1,7 +1,6 @@
 import { keyMethods } from '../../rpc/api/key-service.ts';
 import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type {
-  AppendResponse,
   KeyAppend,
   KeyAppended,
   KeyRead,
@@ -157,8 +156,6 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   readonly nodeId: number;
   readonly silence: SilenceWatch = new SilenceWatch();
   readonly messageBytes: number;
-  /** Set once the broker has said that it knows `after`. */
-  keepsOrder = false;
   readonly #env: ClientEnv;
   readonly #name: string;
   readonly #stream: TypedStream<unknown>;
@@ -267,7 +264,6 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   onMessage(response: unknown): void {
     // A broker greets a throttled stream each second. That must not keep an unused one open.
     if (this.awaits(() => true)) this.silence.reset();
-    this.keepsOrder ||= (response as AppendResponse).keepsOrder === true;
     for (const result of this.kind.responsesOf(response)) {
       const attempt = this.#sent.remove(result.correlationId);
       if (attempt !== undefined) this.#forget(attempt);

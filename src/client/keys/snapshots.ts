@@ -39,7 +39,7 @@ export class Snapshots {
   readonly every: number;
   readonly #name: string;
   readonly #schema: number;
-  /** Older clients have saved the value of a getter. Loaded, it would never change again. */
+  /** A stored snapshot may hold the value of a getter. Loaded, it would never change again. */
   readonly #loads: boolean;
   readonly #events: KeyedTopic;
   readonly #table: KeyedTopic;

@@ -2,8 +2,6 @@
 export interface Source {
   /** 0 if no job waits there, or else 1 plus the highest priority of those that do. */
   readonly backlog: number;
-  /** False for a broker of a released version, which tells no backlog. */
-  readonly isVersion2: boolean;
   /** Whether the worker has stopped waiting for that backlog. */
   readonly isSlow: boolean;
   /** Higher for a broker whose jobs have begun later. */
@@ -16,8 +14,7 @@ export interface Source {
  * How much of a worker's capacity each broker gets. If all got the whole capacity, the nearest
  * would always fill it. So those with the highest backlog share it, and the one that has waited
  * longest gets what does not divide. If one of its jobs was returned unstarted, it gets all: a
- * nearer one could again fill the free slots, and leave it only the capacity for jobs ahead. A
- * broker that tells no backlog gets all the capacity, too, unless one of those has waited longer.
+ * nearer one could again fill the free slots, and leave it only the capacity for jobs ahead.
  *
  * @param isWhole whether that one always gets all
  */
@@ -33,8 +30,7 @@ export function shareCapacity(
     .sort((a, b) => a.lastServed - b.lastServed);
   return sources.map((source) => {
     const at = longestWaitingFirst.indexOf(source);
-    const mayBeDue = !source.isVersion2 && source.lastServed <= longestWaitingFirst[0]!.lastServed;
-    if (at < 0) return source.backlog >= top || mayBeDue ? freeCapacity : 0;
+    if (at < 0) return source.backlog >= top ? freeCapacity : 0;
     if (isWhole || longestWaitingFirst[0]!.hasReturnedJob) return at === 0 ? freeCapacity : 0;
     return (
       Math.floor(freeCapacity / longestWaitingFirst.length) +

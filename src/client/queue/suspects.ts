@@ -11,17 +11,14 @@ export class Suspects {
   hasCapacity(maxSuspects: number): boolean {
     this.#held = this.#held.filter(({ isHeld }) => isHeld);
     const { length } = this.#held;
-    return length < maxSuspects && this.#held.every((each) => length < maxSuspectsOf(each));
+    return length < maxSuspects && this.#held.every((each) => length < each.job.maxSuspects);
   }
 
   /** False if it must go back to its broker. */
   admit(delivery: Delivery): boolean {
-    return this.hasCapacity(maxSuspectsOf(delivery)) && this.#held.push(delivery) > 0;
+    return this.hasCapacity(delivery.job.maxSuspects) && this.#held.push(delivery) > 0;
   }
 }
-
-/** A broker of a released version allows one. */
-export const maxSuspectsOf = ({ job }: Delivery): number => Math.max(1, job.maxSuspects);
 
 const shared = new WeakMap<object, Suspects>();
 

@@ -70,7 +70,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   #batchSize = 0;
   #holdsSuspect = false;
   #claimsVersion = 0;
-  /** As the broker has told it. One of a released version does not. */
+  /** As the broker has told it; 0 until its first response. */
   #toldLockMs = 0;
   /** When the last heartbeat left, on the monotonic clock. */
   #heartbeatMs = Number.NEGATIVE_INFINITY;
@@ -101,10 +101,6 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
 
   get isSlow(): boolean {
     return this.#unservedMs > SLOW_MS || this.#state !== 'open';
-  }
-
-  get isVersion2(): boolean {
-    return this.#toldLockMs > 0;
   }
 
   /** How long it needs no tick, while the worker has no job. */

@@ -7,7 +7,7 @@ import { type Delivery, errorText } from './delivery.ts';
 import { LeaderStreams, type WorkerDeps } from './leader-streams.ts';
 import { Prefetch } from './prefetch.ts';
 import { shareCapacity } from './share-capacity.ts';
-import { maxSuspectsOf, type Suspects } from './suspects.ts';
+import type { Suspects } from './suspects.ts';
 
 const TICK_MS = 100;
 /** An application that works on for longer after an uncaught error does not close because of it. */
@@ -219,7 +219,7 @@ export class Worker {
   }
 
   #onSuspect(delivery: Delivery): void {
-    this.#maxSuspects = maxSuspectsOf(delivery);
+    this.#maxSuspects = delivery.job.maxSuspects;
     if (this.#suspects.admit(delivery)) this.#waitingSuspects.push(delivery);
     else delivery.acknowledge(AcknowledgeType.release);
   }

@@ -2,7 +2,7 @@ import type { ClusterView } from '../../broker/use-cases/cluster.ts';
 import { Errors } from '../../model/errors.ts';
 import { supportedFeatures } from '../../model/features.ts';
 import { type Api, api } from '../api.ts';
-import { FOLLOWING_FEATURES, followingLevelsOf, shownFeature } from '../features.ts';
+import { FIXED_FEATURES, shownFeature } from '../features.ts';
 import { array, bool, int16, int32, int64, string } from '../fields.ts';
 import { includes, type VersionRange, versions } from '../versions.ts';
 
@@ -44,7 +44,7 @@ const featuresOf = ({ features, position }: ClusterView, version: number) => ({
   // Clients before version 4 fail on a lowest level of 0.
   supportedFeatures: [
     ...supportedFeatures,
-    ...[...FOLLOWING_FEATURES].map(([name, max]) => ({ name, min: version < 4 ? 1 : 0, max })),
+    ...[...FIXED_FEATURES].map(([name, max]) => ({ name, min: version < 4 ? 1 : 0, max })),
   ].map(({ name, min, max }) => ({
     name: shownFeature(name),
     minVersion: min,
@@ -52,7 +52,7 @@ const featuresOf = ({ features, position }: ClusterView, version: number) => ({
   })),
   // The position rises with every change of the metadata, and so with every change of a feature.
   finalizedFeaturesEpoch: position - 1,
-  finalizedFeatures: [...features, ...followingLevelsOf(features)]
+  finalizedFeatures: [...features, ...FIXED_FEATURES]
     .filter(([, level]) => level > 0)
     .map(([name, level]) => ({
       name: shownFeature(name),

@@ -1,4 +1,4 @@
-import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, int8, int16, int32, string } from '../fields.ts';
 import { codeOf, outcomeOf, textOf } from '../kafka-errors.ts';
@@ -34,7 +34,7 @@ const response = {
 const nobody = { key: '', nodeId: -1, host: '', port: -1, errorCode: 0, errorMessage: null };
 
 async function coordinatorOf(key: string, keyType: number, context: RequestContext) {
-  const { broker, endpoints, version } = context;
+  const { broker, endpoints } = context;
   try {
     if (keyType !== GROUP && keyType !== TRANSACTION) {
       const detail = `there are no coordinators of key type ${keyType}; that of groups is ${GROUP}, and that of transactions ${TRANSACTION}`;
@@ -52,23 +52,9 @@ async function coordinatorOf(key: string, keyType: number, context: RequestConte
     return { key, nodeId, host, port, errorCode: Errors.NONE.code, errorMessage: null };
   } catch (thrown) {
     const { error, detail } = outcomeOf(thrown);
-    const failure = {
-      errorCode: codeOf(toldAs(error, version)),
-      errorMessage: textOf(error, detail),
-    };
-    return { key, nodeId: -1, host: '', port: -1, ...failure };
+    return { ...nobody, key, errorCode: codeOf(error), errorMessage: textOf(error, detail) };
   }
 }
-
-/**
- * For a cluster that is not upgraded yet. librdkafka, which uses versions up to 2, goes on asking
- * until its time is over, unless the error is about rights. Then it stops at once, and shows the
- * text.
- */
-const toldAs = (error: ProtocolError, version: number): ProtocolError =>
-  error === Errors.UNSUPPORTED_VERSION && version <= 2
-    ? Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-    : error;
 
 /** Says which brokers coordinate groups and transactional ids. */
 export const findCoordinator: Api = api(

@@ -1,7 +1,7 @@
 import { Errors } from '../../model/errors.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { type Api, api } from '../api.ts';
-import { FOLLOWING_FEATURES, featureOf, followingLevelsOf, shownFeatures } from '../features.ts';
+import { FIXED_FEATURES, featureOf, shownFeatures } from '../features.ts';
 import { array, bool, int8, int16, int32, type MessageOf, string } from '../fields.ts';
 import { errorFields, outcomeOf } from '../kafka-errors.ts';
 
@@ -36,16 +36,13 @@ const RESULTS_UNTIL = 1;
 export const updateFeatures: Api = api(
   { key: 57, name: 'UpdateFeatures', versions: '0-2', flexible: '0+', request, response },
   async ({ featureUpdates, validateOnly }, { broker, version }) => {
-    const levels = followingLevelsOf(broker.describeCluster().features);
     const refusals = featureUpdates.map((update) =>
-      FOLLOWING_FEATURES.has(update.feature)
-        ? followingRefusalOf(update, levels.get(update.feature) ?? 0)
-        : refusalOf(update),
+      FIXED_FEATURES.has(update.feature) ? fixedRefusalOf(update) : refusalOf(update),
     );
     const invalid = refusals.find((each) => each !== undefined);
     // An invalid request changes nothing, but a missing right is told first.
     const updates = (invalid ? [] : featureUpdates)
-      .filter(({ feature }) => !FOLLOWING_FEATURES.has(feature))
+      .filter(({ feature }) => !FIXED_FEATURES.has(feature))
       .map(({ feature, maxVersionLevel: level }) => ({ name: featureOf(feature)!, level }));
     const failure = await broker
       .updateFeatures(updates, validateOnly || invalid !== undefined)
@@ -64,13 +61,10 @@ export const updateFeatures: Api = api(
   },
 );
 
-function followingRefusalOf(
-  { feature, maxVersionLevel }: FeatureUpdate,
-  level: number,
-): Refusal | undefined {
+function fixedRefusalOf({ feature, maxVersionLevel }: FeatureUpdate): Refusal | undefined {
+  const level = FIXED_FEATURES.get(feature);
   if (maxVersionLevel === level) return undefined;
-  const detail = `${feature} is ${level}. It becomes ${FOLLOWING_FEATURES.get(feature)} with varve.metadata.version 5, which "varve cluster upgrade" sets`;
-  return refuse('INVALID_UPDATE_VERSION', detail);
+  return refuse('INVALID_UPDATE_VERSION', `${feature} is ${level}, and cannot change`);
 }
 
 function refusalOf({ feature, upgradeType, allowDowngrade }: FeatureUpdate): Refusal | undefined {

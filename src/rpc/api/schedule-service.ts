@@ -40,7 +40,7 @@ export const MAX_ID_BYTES = 256;
 export const MAX_SCHEDULE_MS: number = 366 * 24 * 3_600_000;
 /** A serial becomes the producer epoch of a batch, which has 16 bits. */
 export const MAX_SERIAL = 32_767;
-/** The `delayMs` of an entry that repeats. A broker that would skip one of its fields refuses this. */
+/** The `delayMs` of an entry that repeats. Nodes of 0.5.0 refuse any other. */
 export const repeatDelayMs = ({ latestOnly }: Repeat): number => (latestOnly ? -2 : -1);
 export const MIN_EVERY_MS = 1_000;
 /** The limit for one request: each repeating entry may cost a broker a millisecond. */

@@ -37,8 +37,8 @@ const CODECS = {
 
 /**
  * Makes the calls of frequent methods on a stream for each method and node. A call is unary until
- * the peer has said on the stream that it is ready. So no call waits for a stream, a released node
- * gets only unary calls, and the channel below still says which calls were never sent.
+ * the peer has said on the stream that it is ready. So no call waits for a stream, and the channel
+ * below still says which calls were never sent.
  */
 export class CallMultiplexer implements Channel {
   readonly #inner: Channel;

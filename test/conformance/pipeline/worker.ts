@@ -17,7 +17,7 @@ const pipelines = [0, 1].map((stage) =>
       value: json<Flight>(),
       sessionTimeoutMs: TIMEOUT_MS,
       transactionTimeoutMs: TIMEOUT_MS,
-      commitEveryMs: 50,
+      commitIntervalMs: 50,
       ...(name ? { transactionalId: `${name}-${stage}`, instanceId: name } : {}),
     },
     ({ key, value }, out) =>

@@ -44,7 +44,6 @@ export function drawPlan(seed: number) {
     order: random.pick(['key', 'key', 'partition', 'none'] as const),
     isPipeline: random.chance(0.25),
     hasAsyncDeserializer: random.chance(0.3),
-    hasOlderBroker: random.chance(0.25),
     /** The second leaves no room to keep handlers busy, and tests only the results. */
     prefetchBytes: random.pick([undefined, undefined, 3_000]),
     /** Until then one member has all partitions, and no stream breaks. */

@@ -74,7 +74,6 @@ export async function runHandlers(plan: HandlersPlan): Promise<string[]> {
     value,
   }));
   while (unsent.length > 0) await run(producer.sendBatch(unsent.splice(0, plan.batchRecords)));
-  wire.hasFetchWindows = !plan.hasOlderBroker;
 
   const ledger = new Ledger(plan);
   const began = Promise.withResolvers<void>();

@@ -36,7 +36,7 @@ export async function copyLedger(
         from: 'earliest',
         key: 'string',
         value: 'string',
-        commitEveryMs: random.pick([20, 300]),
+        commitIntervalMs: random.pick([20, 300]),
         sessionTimeoutMs: 3_000,
         transactionTimeoutMs: 3_000,
         ...(random.chance(0.5) ? { transactionalId: host } : {}),

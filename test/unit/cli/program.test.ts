@@ -33,10 +33,6 @@ test.each(commands)('help of varve %j names its commands and options', async (wo
   }
 });
 
-test('help does not show the older name of partition recreate', async () => {
-  expect((await varve(['partition', '--help'])).stdout).not.toContain('begin-anew');
-});
-
 test('help tells all exit codes', async () => {
   const { stdout } = await varve(['--help']);
   for (const [code, meaning] of exitCodeHelp)

@@ -1,7 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
 import { WorkStream } from '../../../src/client/queue/work-stream.ts';
 import { hashOf, memberCursor } from '../../../src/gateway/tokens.ts';
-import { METADATA_VERSION } from '../../../src/model/features.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { gatewayWorld, keyed, numbers, valuesOf } from './gateway-world.ts';
 
@@ -355,21 +354,6 @@ test('a job that a revoked worker has given back does not count as finished', as
   );
 });
 
-test('before the upgrade, a node that stops gives its jobs back, as leaders may be too old', async () => {
-  const { ask, run, cluster } = await filled(1);
-  const { server } = cluster.servers.node(3);
-  const { image } = server.broker;
-  using _ = vi
-    .spyOn(server.broker, 'image', 'get')
-    .mockReturnValue({ ...image, features: image.features.set(METADATA_VERSION, 6) });
-  const { cursor } = await ask('take', { node: 3 });
-  await run(server.close());
-  expect(await ask('take', { node: 1, cursor })).toMatchObject({
-    jobs: [{ attempt: 1 }],
-    warnings: { length: 1 },
-  });
-});
-
 describe('the jobs of a node that has stopped', () => {
   async function stopped(count: number) {
     const world = await filled(count);
@@ -403,7 +387,7 @@ describe('the jobs of a node that has stopped', () => {
     expect(await run(admin.describeQueue('q'))).toMatchObject({ running: 1 });
   });
 
-  test('stay reserved if a cursor has no locks, as before 0.4.0, or damaged ones', async () => {
+  test('stay reserved if a cursor has no locks, or damaged ones', async () => {
     const { ask, refusal, cursor } = await stopped(1);
     const withLocks = (locks) => ({
       node: 1,

@@ -173,15 +173,6 @@ test('batches fit a lowered max.message.bytes, and a repeat keeps them when it i
   expect((await drain('read')).values).toHaveLength(118);
 });
 
-test('ids are refused while older leaders may be in the cluster', async () => {
-  const { ask, refusal, cluster } = await gatewayWorld(1, { nodes: 1 });
-  const { broker } = cluster.servers.node(1).server;
-  const features = new Map([['metadata.version', 5]]);
-  Object.defineProperty(broker, 'image', { value: { ...broker.image, features } });
-  expect(await refusal('send')).toMatch(/^INVALID_ARGUMENT.*varve cluster upgrade/);
-  expect((await ask('send', { records: keyed(['a']) })).positions).toHaveLength(1);
-});
-
 test('without an id, the node stores nothing twice when a leader dies', async () => {
   const { ask, begin, run, pass, drain, cluster, admin } = await gatewayWorld(3);
   const { partitions } = await run(admin.describeTopic('t'));

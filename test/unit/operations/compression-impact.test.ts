@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { compressionImpacts } from '../../../src/operations/assess-impact.ts';
 import { impactsOfCompression } from '../../../src/operations/compression-impact.ts';
 
 test.for(['gzip', 'lz4', 'zstd'])('a level of %s gets a warning', (codec) => {
@@ -10,13 +9,10 @@ test.for(['gzip', 'lz4', 'zstd'])('a level of %s gets a warning', (codec) => {
 });
 
 test.each([
-  [undefined, 'gzip', /set it again after "varve cluster upgrade"$/],
-  [{ level: 6 }, 'lz4', /set it again after "varve cluster upgrade"$/],
-  [{ level: 6 }, 'producer', /^$/],
-  [{ level: 7 }, 'gzip', /^$/],
-  [{ level: 7 }, 'lz4', /^every reader/],
-])('the warning of a cluster at %j for %s', async (metadataVersions, codec, warning) => {
-  const admin = { capabilities: async () => ({ metadataVersions }) };
-  const impacts = await compressionImpacts({ admin }, 'logs', { 'compression.type': codec });
+  ['producer', /^$/],
+  ['gzip', /^$/],
+  ['lz4', /^every reader/],
+])('the warning for %s', (codec, warning) => {
+  const impacts = impactsOfCompression('logs', { 'compression.type': codec });
   expect(impacts.map(({ text }) => text).join()).toMatch(warning);
 });

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { Admin, CreatedTopic } from '../../../client/main.ts';
-import { adviceOn, impactsOfCreation } from '../../../operations/topic-plan.ts';
+import { impactsOfCompression } from '../../../operations/compression-impact.ts';
+import { adviceOn } from '../../../operations/topic-plan.ts';
 import { addAdminOptions, type OptionsOf } from '../../arguments/declare.ts';
 import { addKeyValue, wholeNumber } from '../../arguments/option-values.ts';
 import type { KeyIndex } from '../../cluster/keyed-topics.ts';
@@ -73,7 +74,7 @@ async function warnOfSettings(
 ): Promise<void> {
   const asking = askingOf(admin, context);
   const impacts = [
-    ...(await impactsOfCreation(asking, name, config)),
+    ...impactsOfCompression(name, config),
     ...(await adviceOn(asking, name, config)),
   ];
   await warnOfImpact(impacts, { yes: true }, context);

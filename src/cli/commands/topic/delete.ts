@@ -54,7 +54,6 @@ export function addDeletion(noun: Command, context: CommandContext): void {
       const gone = deleted
         .filter(({ purgeAtMs }) => purgeAtMs === undefined)
         .map(({ name }) => name);
-      // An older broker cannot say so beforehand.
       if (!purge && gone.length > 0)
         errors.tell(`the cluster has kept nothing of ${gone.join(', ')}\n`);
       if (purge) await noteKept(client.admin(), names, context);

@@ -44,7 +44,6 @@ export function addDescribe(noun: Command, context: CommandContext): void {
         readable.length === 0 ? [] : await admin.describeConfigs(readable, { signal }),
       );
       const entriesOf = new Map(configs.map(({ name, entries }) => [name, entries]));
-      // An older broker does not know this call.
       const holds = await orNothing(admin.listRetentionHolds({ topics: readable, signal }));
       const holdsOf = Map.groupBy(holds ?? [], ({ topic }) => topic);
       const tiered = readable.filter((topic) =>
@@ -81,9 +80,7 @@ async function withReadableSettings(
   topics: readonly string[],
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  // An older broker knows neither this call nor rights.
-  const caller = await admin.describeCaller({ signal }).catch(() => undefined);
-  if (caller?.mode !== 'enforce') return topics;
+  if ((await admin.describeCaller({ signal })).mode !== 'enforce') return topics;
   const readable: string[] = [];
   for (const topic of topics) {
     const request = { operation: 'DescribeConfigs', topic } as const;

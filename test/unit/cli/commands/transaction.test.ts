@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { openClient } from '../../../../src/client/client.ts';
-import { RpcCode, RpcError } from '../../../../src/rpc/transport.ts';
 import { transactionWorld } from '../../client/transaction/transaction-world.ts';
 import { varve } from '../run-varve.ts';
 
@@ -91,15 +90,4 @@ test('a wrong id or form is named', async () => {
       code: 2,
       stderr: expect.stringContaining('give either'),
     });
-});
-
-test('health and offsets work with a broker that knows no transactions', async () => {
-  const { cli, wire } = await world();
-  wire.aroundCall = async (method, send) => {
-    if (!method.includes('Transactions')) return await send();
-    throw new RpcError({ code: RpcCode.UNIMPLEMENTED, message: 'no such method' });
-  };
-  for (const line of ['cluster health', 'offsets out', 'partition describe out'])
-    expect(await cli(line)).toMatchObject({ code: 0, stderr: '' });
-  expect((await cli('transaction list')).stderr).toContain('too old for transactions');
 });

@@ -29,9 +29,3 @@ test.each(lists)('%s asks again after a gap, and then reports it', async (method
   coverage.mockReturnValue(gap);
   expect((await list()).errors).toMatchObject([{ code: 'COORDINATOR_NOT_AVAILABLE' }]);
 });
-
-test.each(lists)('%s trusts a released broker, which names no partitions', async (method, all) => {
-  const list = await setUp(method);
-  using _ = vi.spyOn(ShardHost.prototype, 'coverage').mockReturnValue(NOTHING);
-  expect(await list()).toMatchObject({ ...all, errors: [] });
-});

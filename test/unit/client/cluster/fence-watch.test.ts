@@ -1,5 +1,6 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { openClient } from '../../../../src/client/client.ts';
+import { MetadataWatch } from '../../../../src/client/cluster/metadata-watch.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 import { FaultyTransport } from '../../../support/faulty-transport.ts';
 import { hostOf, ServerCluster } from '../../../support/server-cluster.ts';
@@ -63,9 +64,9 @@ test('a producer that gets its answers asks nobody', async () => {
   expect(wire.calls).not.toContain('DescribeCluster');
 });
 
-test('idle consumers of released brokers share their questions', async () => {
+test('idle consumers that get no word of the metadata share their questions', async () => {
   const { cluster, client, wire, pass } = await clientWorld({ nodes: 2 });
-  wire.hasMetadataWatch = false;
+  using _ = vi.spyOn(MetadataWatch.prototype, 'position').mockReturnValue(undefined);
   await cluster.addTopic('t');
   for (let count = 0; count < 20; count++) {
     void Array.fromAsync(client.consumer({ topics: ['t'], from: 'earliest' }));

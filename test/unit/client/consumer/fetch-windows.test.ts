@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { groupWorld, numbers, T0 } from '../group/group-world.ts';
 
 const PREFETCH_BYTES = 40_000;
@@ -6,10 +6,9 @@ const VALUE = 'x'.repeat(930);
 /** Of a batch with one such value. */
 const BATCH_BYTES = 1_000;
 
-async function reading(partitionCount, { hasFetchWindows = true, nodes = 1, ...options } = {}) {
+async function reading(partitionCount, { nodes = 1, ...options } = {}) {
   const world = await groupWorld(partitionCount, { nodes });
   let fetchedBytes = 0;
-  world.wire.hasFetchWindows = hasFetchWindows;
   world.wire.onFetched = ({ records }) => {
     fetchedBytes += records[0]?.length ?? 0;
     return {};
@@ -40,65 +39,57 @@ async function reading(partitionCount, { hasFetchWindows = true, nodes = 1, ...o
 const offsetsIn = (records, wanted) =>
   records.filter(({ partition }) => partition === wanted).map(({ offset }) => offset);
 
-describe.each([true, false])('with a broker that knows windows: %s', (hasFetchWindows) => {
-  test('what is fetched ahead does not grow with the number of partitions', async () => {
-    const { fill, read, pass, fetchedBytes } = await reading(100, {
-      hasFetchWindows,
-      prefetchBytes: 10_000,
-    });
-    await fill(numbers(0, 100), 2);
-    await read(1);
-    await pass(1_000);
-    expect(fetchedBytes()).toBeLessThanOrEqual(4 * 10_000 + 2 * BATCH_BYTES);
-    expect(offsetsIn(await read(199), 99)).toEqual([0, 1]);
-  });
+test('what is fetched ahead does not grow with the number of partitions', async () => {
+  const { fill, read, pass, fetchedBytes } = await reading(100, { prefetchBytes: 10_000 });
+  await fill(numbers(0, 100), 2);
+  await read(1);
+  await pass(1_000);
+  expect(fetchedBytes()).toBeLessThanOrEqual(4 * 10_000 + 2 * BATCH_BYTES);
+  expect(offsetsIn(await read(199), 99)).toEqual([0, 1]);
+});
 
-  test('backlogs that begin one after the other leave room for a quiet partition', async () => {
-    const { fill, read, pass } = await reading(9, { hasFetchWindows });
-    const records = [];
-    for (const partition of numbers(0, 8)) {
-      await fill([partition], 80);
-      for (const _ of numbers(0, 6)) {
-        records.push(...(await read(partition + 1)));
-        await pass(5);
-      }
+test('backlogs that begin one after the other leave room for a quiet partition', async () => {
+  const { fill, read, pass } = await reading(9);
+  const records = [];
+  for (const partition of numbers(0, 8)) {
+    await fill([partition], 80);
+    for (const _ of numbers(0, 6)) {
+      records.push(...(await read(partition + 1)));
+      await pass(5);
     }
-    await fill([8], 1);
-    await pass(100);
-    records.push(...(await read(10)));
-    expect(offsetsIn(records, 8)).toEqual([0]);
-    records.push(...(await read(641 - records.length)));
-    for (const partition of numbers(0, 8))
-      expect(offsetsIn(records, partition)).toEqual(numbers(0, 80));
-  });
+  }
+  await fill([8], 1);
+  await pass(100);
+  records.push(...(await read(10)));
+  expect(offsetsIn(records, 8)).toEqual([0]);
+  records.push(...(await read(641 - records.length)));
+  for (const partition of numbers(0, 8))
+    expect(offsetsIn(records, partition)).toEqual(numbers(0, 80));
+});
 
-  test.each([
-    ['a seek', ({ consumer, run }) => run(consumer.seek({ ...T0, offset: 7 })), 7],
-    ['a new leader', ({ cluster }) => cluster.move('t', 0, 2), 30],
-    ['a broken stream', ({ wire }) => wire.dropStreams(1), 30],
-  ])('%s while responses are in flight loses and repeats nothing', async (_, event, from) => {
-    const world = await reading(1, { hasFetchWindows, nodes: 2 });
-    await world.fill([0], 150);
-    world.wire.fetchLatencyMs = 500;
-    await world.read(30);
-    await world.pass(100);
-    await event(world);
-    expect(offsetsIn(await world.read(150 - from), 0)).toEqual(numbers(from, 150));
-  });
+test.each([
+  ['a seek', ({ consumer, run }) => run(consumer.seek({ ...T0, offset: 7 })), 7],
+  ['a new leader', ({ cluster }) => cluster.move('t', 0, 2), 30],
+  ['a broken stream', ({ wire }) => wire.dropStreams(1), 30],
+])('%s while responses are in flight loses and repeats nothing', async (_, event, from) => {
+  const world = await reading(1, { nodes: 2 });
+  await world.fill([0], 150);
+  world.wire.fetchLatencyMs = 500;
+  await world.read(30);
+  await world.pass(100);
+  await event(world);
+  expect(offsetsIn(await world.read(150 - from), 0)).toEqual(numbers(from, 150));
+});
 
-  test('a partition that retention has passed while it was full goes on, with a warning', async () => {
-    const { fill, read, pass, cluster, warnings } = await reading(1, {
-      hasFetchWindows,
-      onOutOfRange: 'earliest',
-    });
-    await fill([0], 150);
-    const offsets = offsetsIn(await read(1), 0);
-    await pass(1_000);
-    await cluster.deleteRecords('t', 0, 149);
-    while (offsets.at(-1) < 149) offsets.push(...offsetsIn(await read(1), 0));
-    expect(offsets).toEqual([...numbers(0, offsets.length - 1), 149]);
-    expect(warnings()).toEqual([expect.stringContaining('deleted before they were read')]);
-  });
+test('a partition that retention has passed while it was full goes on, with a warning', async () => {
+  const { fill, read, pass, cluster, warnings } = await reading(1, { onOutOfRange: 'earliest' });
+  await fill([0], 150);
+  const offsets = offsetsIn(await read(1), 0);
+  await pass(1_000);
+  await cluster.deleteRecords('t', 0, 149);
+  while (offsets.at(-1) < 149) offsets.push(...offsetsIn(await read(1), 0));
+  expect(offsets).toEqual([...numbers(0, offsets.length - 1), 149]);
+  expect(warnings()).toEqual([expect.stringContaining('deleted before they were read')]);
 });
 
 test('all partitions together fetch about prefetchBytes ahead, and no batch twice', async () => {

@@ -54,14 +54,6 @@ test.for(kinds)('%s of one key share their round trips', async (kind) => {
   expect(await cluster.values('t')).toEqual(numbers(0, 500));
 });
 
-test.for(kinds)('%s of one key go singly to an older broker', async (kind) => {
-  const { wire, writeAll, cluster } = await open(kind);
-  wire.hasOrderedAppends = false;
-  await writeAll(numbers(0, 20));
-  expect(await cluster.values('t')).toEqual(numbers(0, 20));
-  expect(cluster.errors).toEqual([]);
-});
-
 test.for(kinds)(
   '%s keep their order through slow look-ups, lost responses and a refusal',
   async (kind) => {

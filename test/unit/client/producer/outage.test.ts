@@ -121,12 +121,10 @@ test('a plain record behind one with an id does not blame the buffer', async () 
 });
 
 test.for([
-  ['with ids, to an older broker', false, () => true],
-  ['with ids', true, () => true],
-  ['with and without ids', true, (at) => at % 2 === 0],
-])('another key passes the import of one key %s', async ([, hasOrderedAppends, hasId]) => {
-  const { producer, wire, run } = await open();
-  wire.hasOrderedAppends = hasOrderedAppends;
+  ['with ids', () => true],
+  ['with and without ids', (at) => at % 2 === 0],
+])('another key passes the import of one key %s', async ([, hasId]) => {
+  const { producer, run } = await open();
   const [key, other] = [...'abcdefgh'].filter((each) => partitionForKey(each, 2) === 0);
   for (let at = 0; at < 5_000; at++)
     void codeOf(

@@ -1,15 +1,11 @@
 import { expect, test, vi } from 'vitest';
 import { shareCapacity } from '../../../../src/client/queue/share-capacity.ts';
-import { WorkStream } from '../../../../src/client/queue/work-stream.ts';
-import { withDistances } from '../../../support/distances.ts';
 import { queueWorld, upTo } from '../../../support/queue-world.ts';
-import { hostOf } from '../../../support/server-cluster.ts';
 
 const source = (backlog: number, lastServed = 0, isSlow = false) => ({
   backlog,
   lastServed,
   isSlow,
-  isVersion2: true,
   hasReturnedJob: false,
 });
 
@@ -20,12 +16,6 @@ test.each([
   ['a missed turn takes all', [source(1, 2), { ...source(1), hasReturnedJob: true }], 5, [0, 5]],
   ['a higher priority takes all', [source(1), source(2, 9)], 5, [0, 5]],
   ['a slow broker holds up no other', [source(2, 0, true), source(1)], 5, [5, 5]],
-  [
-    'a released broker tells no backlog',
-    [{ ...source(0), isVersion2: false }, source(1)],
-    5,
-    [5, 5],
-  ],
 ])('the room of a worker: %s', (_, sources, room, shares) => {
   expect(shareCapacity(sources, room)).toEqual(shares);
 });
@@ -50,21 +40,6 @@ test('a busy worker takes jobs from a broker that becomes a leader', async () =>
   await cluster.move('t', 1, 2);
   await pass(30_000);
   expect(new Set(seen.slice(-6))).toEqual(new Set(['0#1', '1#1']));
-});
-
-test('a near broker that tells no backlog starves no far one that does', async () => {
-  const distancesMs = new Map<string, number>();
-  using _far = withDistances(distancesMs, true);
-  const { onMessage } = WorkStream.prototype;
-  using _released = vi.spyOn(WorkStream.prototype, 'onMessage').mockImplementation(function (news) {
-    onMessage.call(this, this.nodeId === 1 ? { ...news, lockMs: 0, backlog: 0 } : news);
-  });
-  const { work, send, pass, sleep } = await queueWorld({}, { nodes: 2, partitions: 2 });
-  for (const partition of upTo(2)) await send(Array(50).fill(partition), { partition });
-  distancesMs.set(hostOf(2), 20);
-  const { seen } = work(() => sleep(700), { concurrency: 1 });
-  await pass(10_000);
-  expect(new Set(seen.slice(-4))).toEqual(new Set(['0#1', '1#1']));
 });
 
 test('300 idle queues cost a client one call a second', async () => {

@@ -1,15 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { headerText } from '../../../../src/client/consumer/record-headers.ts';
-import { redriveTopicOf } from '../../../../src/metadata/queues.ts';
 import { PrometheusMetrics } from '../../../../src/telemetry/prometheus-metrics.ts';
-import {
-  fail,
-  hang,
-  IDLE,
-  queueWorld,
-  redriveInClient,
-  upTo,
-} from '../../../support/queue-world.ts';
+import { fail, hang, IDLE, queueWorld, upTo } from '../../../support/queue-world.ts';
 
 async function open(spec = {}, options = {}) {
   const world = await queueWorld({ backoff: { firstMs: 10 }, ...spec }, options);
@@ -142,18 +134,6 @@ test('a redriven request runs, although its deadline has passed', async () => {
   expect(seen).toEqual(['1#1', '1#1']);
 });
 
-test('a client that redrives by itself removes the deadline of a request', async () => {
-  const world = await open({ attempts: 1 });
-  const { work, ask, pass, run, read } = world;
-  work(fail);
-  await ask(1, { timeoutMs: 1000 });
-  await pass(5000);
-  await run(redriveInClient(world));
-  const records = [...(await read('t')), ...(await read(redriveTopicOf('q')))];
-  const deadlines = records.map((record) => headerText(record, 'varve-request-deadline'));
-  expect(deadlines).toEqual([expect.any(String), undefined]);
-});
-
 test('a second queue on the topic neither replies nor skips', async () => {
   const { ask, run, admin, client, pass, read } = await open();
   await run(admin.createQueue('audit', { topics: ['t'] }));
@@ -276,7 +256,7 @@ test.each([
     message: expect.stringContaining(text),
     cause: { code: 'JOB_FAILED' },
   });
-  // A released caller takes any record under its id for the reply.
+  // A caller takes any record under its id for the reply.
   const id = headerText((await read('t'))[0], 'varve-request-id');
   expect((await read('q.replies')).map(({ key }) => `${Buffer.from(key)}`)).toEqual([
     `attempt:${id}`,

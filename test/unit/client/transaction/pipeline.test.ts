@@ -74,7 +74,7 @@ test.each([
 test('a pipeline goes on when one of its inputs is deleted', async () => {
   const { start, send, pass, values, cluster } = await pipelineWorld();
   await cluster.addTopic('other');
-  void start({ topics: ['in', 'other'], commitEveryMs: 3_000 });
+  void start({ topics: ['in', 'other'], commitIntervalMs: 3_000 });
   await send([0], 'other');
   await pass(1_000);
   await cluster.removeTopic('other');
@@ -134,9 +134,8 @@ test('wrong options are refused before anything begins', async () => {
     ...[
       { commit: 'manual' },
       { isolation: 'read_uncommitted' },
-      { commitEveryMs: 0 },
       { commitIntervalMs: 0 },
-      { commitEveryMs: 5, commitIntervalMs: 5 },
+      { commitEveryMs: 5 },
       { concurrency: 0 },
     ],
     ...[

@@ -430,23 +430,6 @@ test('a coordinator that is cut off does not fence the epoch that its successor 
   expect(refusal.status.errorCode).toBe(Errors.NOT_COORDINATOR.code);
 });
 
-test('an older broker gives a clear error', async () => {
-  const { producer, admin, wire, failure } = await transactionWorld();
-  wire.aroundCall = (method, send) =>
-    method.includes('Transaction')
-      ? Promise.reject(new RpcError({ code: RpcCode.UNIMPLEMENTED, message: 'no such method' }))
-      : send();
-  const hanging = { topic: 'out', partition: 0, producerId: 1, producerEpoch: 0 };
-  for (const call of [
-    () => producer().transaction(sending(1)),
-    () => admin.listTransactions(),
-    () => admin.listOpenTransactions(),
-    () => admin.describeTransaction('a'),
-    () => admin.abortHangingTransaction(hanging),
-  ])
-    expect((await failure(call())).message).toContain('too old for transactions');
-});
-
 test('a function that never returns holds up neither the next transaction nor `close`', async () => {
   const { producer, failure, run, values } = await transactionWorld();
   const own = producer({ transactionTimeoutMs: 1_000 });

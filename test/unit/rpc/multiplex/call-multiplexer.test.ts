@@ -46,8 +46,8 @@ async function open(limits: Partial<ListenOptions> = {}) {
     streams: [] as { isReady: boolean; isClosed: boolean; responses: number }[],
     token: 'first',
     revoked: '',
-    /** The streams are refused, as by a released node. */
-    isReleased: false,
+    /** The streams are refused, as by a proxy that does not know them. */
+    refusesStreams: false,
     release: released.resolve,
   };
   const table = new HandlerTable();
@@ -93,7 +93,7 @@ async function open(limits: Partial<ListenOptions> = {}) {
           events.onClose(status);
         },
       };
-      return plain.stream(world.isReleased ? `${path}Unknown` : path, noting, routing);
+      return plain.stream(world.refusesStreams ? `${path}Unknown` : path, noting, routing);
     },
     close: () => plain.close(),
   };
@@ -341,16 +341,16 @@ describe('the stream', () => {
     expect(world.due.size).toBe(0);
   });
 
-  test('that a released node refuses costs no call, and is tried again only later', async () => {
+  test('that is refused costs no call, and is tried again only later', async () => {
     const world = await open();
-    world.isReleased = true;
+    world.refusesStreams = true;
     await world.warmUp();
     for (let i = 0; i < 10; i++) {
       expect(await world.ask(ECHO)).toEqual(bytes(ECHO));
       world.tick();
     }
     expect([world.unaryCalls, world.streams.length]).toEqual([10, 1]);
-    world.isReleased = false;
+    world.refusesStreams = false;
     await world.warmUp();
     await world.ask(ECHO);
     expect(world.unaryCalls).toBe(0);

@@ -774,7 +774,6 @@ export interface Queue {
   readonly ordersKeys: boolean;
   readonly filter?: QueueFilter | undefined;
   readonly unheldTopics: readonly string[];
-  readonly redriveFence: string;
   readonly paused: boolean;
   readonly rate?: QueueRate | undefined;
   readonly concurrency?: number | undefined;

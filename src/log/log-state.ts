@@ -44,7 +44,7 @@ export class LogState extends LogOffsets {
   config: TopicLogConfig;
   corrupt: CorruptLog | null;
   /** See `Log.transactionsFrom`. Until the metadata say otherwise, every transaction counts. */
-  transactionsFrom: LeaderEpoch | null = 0 as LeaderEpoch;
+  transactionsFrom: LeaderEpoch = 0 as LeaderEpoch;
   /** Bytes appended since the last snapshot of the derived state; infinite to force one. */
   bytesSinceSnapshot = 0;
   /** The files are closed. Another log may use their names by now. */
@@ -92,8 +92,7 @@ export class LogState extends LogOffsets {
   get plainBefore(): number {
     const first = this.transactionsFrom;
     if (first === 0) return 0;
-    const begun =
-      first === null ? undefined : this.epochs.entries.find(({ epoch }) => epoch >= first);
+    const begun = this.epochs.entries.find(({ epoch }) => epoch >= first);
     return begun?.startOffset ?? Number.POSITIVE_INFINITY;
   }
 

@@ -223,11 +223,11 @@ export class Log {
   }
 
   /**
-   * The first leader epoch in which a coordinator knew every transactional batch; null if there is
-   * none yet. Earlier releases stored such batches from anybody. Nothing will ever end those, so
-   * they count as plain records.
+   * The first leader epoch in which a coordinator knew every transactional batch. A log from below
+   * `metadata.version` 5 may have such batches from anybody. Nothing will ever end those, so they
+   * count as plain records.
    */
-  set transactionsFrom(epoch: LeaderEpoch | null) {
+  set transactionsFrom(epoch: LeaderEpoch) {
     this.#state.transactionsFrom = epoch;
   }
 

@@ -8,7 +8,6 @@ import { type LogIdentity, logIdentity } from './log-identity.ts';
 import type { LogShared } from './log-shared.ts';
 import { emptyLog, type LogContent, newDerived } from './log-state.ts';
 import { recoverLog } from './recovery/log-recovery.ts';
-import type { TruncatedTails } from './recovery/truncated-tails.ts';
 
 /** A smaller log is read again in less time than it takes to save its indexes and snapshots. */
 const SAVED_FROM_BYTES = 1024 * 1024;
@@ -17,7 +16,6 @@ export interface RenameDeps {
   /** The data directory. */
   readonly root: string;
   readonly shared: LogShared;
-  readonly truncatedTails: TruncatedTails;
   /** Runs work on files, for a few logs at a time. */
   limited<T>(work: () => Promise<T>): Promise<T>;
 }
@@ -61,13 +59,12 @@ export class RenamedLog {
    * @param areFree resolves when no other log has a folder of the old or the new name
    */
   async move(to: TopicPartition, areFree: Promise<unknown>): Promise<void> {
-    const { root, shared, truncatedTails, limited } = this.#deps;
+    const { root, shared, limited } = this.#deps;
     const [from, name] = [partitionName(this.#place), partitionName(to)];
     const log = this.#log;
     await areFree;
     await limited(() => log.close({ isInHurry: log.sizeInBytes < SAVED_FROM_BYTES }));
     await log.discard();
-    if (truncatedTails.has(from)) await truncatedTails.note(name);
     await limited(async () => {
       if ((await shared.files.stat(`${root}/${from}`)) === undefined) return;
       await shared.files.rename(`${root}/${from}`, `${root}/${name}`);
@@ -100,7 +97,7 @@ export class RenamedLog {
   }
 
   async #recover(identity: LogIdentity): Promise<LogContent> {
-    const { shared, truncatedTails } = this.#deps;
+    const { shared } = this.#deps;
     const { files, reporter, clock } = shared;
     const { config, corruption } = this.#log;
     const { folder } = identity;
@@ -124,7 +121,7 @@ export class RenamedLog {
       const recovered = await recoverLog(
         checkpoint ?? undefined,
         { folder, journaled: [], indexIntervalBytes, derived: derived(), nowMs: clock.wallMs() },
-        { files, reporter, onScanned: () => {}, beforeTruncate: () => truncatedTails.note(name) },
+        { files, reporter, onScanned: () => {} },
       );
       return { recovered };
     } catch (error) {

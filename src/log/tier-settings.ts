@@ -14,7 +14,7 @@ export const topicTierSettings: SettingGroup<TopicTierConfig> = {
   isTiered: setting.boolean({
     key: 'remote.storage.enable',
     default: false,
-    doc: 'Leaders upload closed segments to `remote.storage.url`, and readers get them from there once they have left the disks. Segments then close after an hour, and at 64 MiB unless the topic has its own `segment.bytes`. It needs `metadata.version` 6.',
+    doc: 'Leaders upload closed segments to `remote.storage.url`, and readers get them from there once they have left the disks. Segments then close after an hour, and at 64 MiB unless the topic has its own `segment.bytes`.',
   }),
   localRetentionMs: setting.ms({
     key: 'local.retention.ms',

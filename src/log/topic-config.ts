@@ -124,7 +124,7 @@ function declare(keyOf: KeyOf, unitKeys: UnitKeys = {}): SettingGroup<TopicDefau
       key: keyOf('compression.type'),
       default: 'producer',
       values: ['producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'],
-      doc: 'The codec in which produced batches are stored. `producer` keeps them as they were sent. It takes effect only when it is set on a topic at `metadata.version` 7 or later; older values and the defaults of nodes have no effect.',
+      doc: 'The codec in which produced batches are stored. `producer` keeps them as they were sent. It takes effect only when it is set on a topic. The defaults of nodes have no effect, and neither has a value that was stored below `metadata.version` 7.',
     }),
     durability: setting.oneOf({
       key: keyOf('durability'),
@@ -283,49 +283,49 @@ const ownTopicSettings: SettingGroup<Required<Pick<TopicLogConfig, OwnSetting>>>
   hasDeadLetters: setting.boolean({
     key: 'errors.deadletterqueue.group.enable',
     default: false,
-    doc: 'The topic has dead letters, so brokers remove erased events from it. A queue sets this on its own topics. It needs `metadata.version` 6.',
+    doc: 'The topic has dead letters, so brokers remove erased events from it. A queue sets this on its own topics.',
   }),
   retentionIgnoredQueues: setting.list({
     key: 'retention.ignored.queues',
     default: [],
     shape: { pattern: /^(\*|[\w.-]{1,200})$/, name: 'QUEUE or *' },
-    doc: 'Retention does not wait for the unfinished jobs of these queues, and they are lost with their records. `*` stands for all queues. It needs `metadata.version` 6.',
+    doc: 'Retention does not wait for the unfinished jobs of these queues, and they are lost with their records. `*` stands for all queues.',
   }),
   deletionProtection: setting.boolean({
     key: 'deletion.protection',
     default: false,
-    doc: 'Refuses every request to delete the topic or its records, and to delete the snapshots of an event store. Retention, compaction, erasures and redrives go on. It needs `metadata.version` 6.',
+    doc: 'Refuses every request to delete the topic or its records, and to delete the snapshots of an event store. Retention, compaction, erasures and redrives go on.',
   }),
   allowedWrites: setting.oneOf({
     key: 'allowed.writes',
     default: 'all',
     values: ['all', 'appends', 'erasures', 'none'],
-    doc: 'What an event store or a table takes. `appends` refuses plain producers, which check no version. `none` closes an event store, and `erasures` closes it to all but erase markers. It needs `metadata.version` 6.',
+    doc: 'What an event store or a table takes. `appends` refuses plain producers, which check no version. `none` closes an event store, and `erasures` closes it to all but erase markers.',
   }),
   copySource: setting.text({
     key: 'copy.source',
     default: '',
-    doc: 'The id of the event store that `varve events copy` has filled this one from, or `import`. The commands set it, and it cannot get another value. It needs `metadata.version` 6.',
+    doc: 'The id of the event store that `varve events copy` has filled this one from, or `import`. The commands set it, and it cannot get another value.',
   }),
   copySourceEnd: setting.text({
     key: 'copy.source.end',
     default: '',
-    doc: 'The sum of the offsets at which the source ended when `varve events copy` finished. By it the command tells whether the source has grown since. It needs `metadata.version` 6.',
+    doc: 'The sum of the offsets at which the source ended when `varve events copy` finished. By it the command tells whether the source has grown since.',
   }),
   copyCutover: setting.text({
     key: 'copy.cutover',
     default: '',
-    doc: 'The offsets at which the partitions of the source and of the copy ended when `varve events copy` finished. Queues and groups that have read the source continue there. It needs `metadata.version` 7.',
+    doc: 'The offsets at which the partitions of the source and of the copy ended when `varve events copy` finished. Queues and groups that have read the source continue there.',
   }),
   isIncompleteCopy: setting.boolean({
     key: 'copy.incomplete',
     default: false,
-    doc: 'The event store is being filled, and refuses other writers and reads of keys. `varve events copy` and `import` set it, and remove it at their end. It needs `metadata.version` 6.',
+    doc: 'The event store is being filled, and refuses other writers and reads of keys. `varve events copy` and `import` set it, and remove it at their end.',
   }),
   deduplicationWindowMs: setting.ms({
     key: 'deduplication.window.ms',
     default: 0,
-    doc: 'For this long after a record with a deduplication id, others with its key and id are dropped. With 0 the topic refuses ids. A window implies `key.index=lookup`, `LogAppendTime`, clean elections and at least as much retention, and rules out compaction and added partitions. It needs `metadata.version` 7.',
+    doc: 'For this long after a record with a deduplication id, others with its key and id are dropped. With 0 the topic refuses ids. A window implies `key.index=lookup`, `LogAppendTime`, clean elections and at least as much retention, and rules out compaction and added partitions.',
   }),
   isCompressionActive: setting.boolean({
     key: COMPRESSION_ACTIVE,

@@ -70,7 +70,7 @@ export class FollowedPartition {
       leaderEpoch: this.leaderEpoch,
       ...endOf(log),
       ...this.#reached,
-      predatesUnclean: predates(markedEndOf(log), follower.protectedFrom ?? 0),
+      predatesUnclean: predates(markedEndOf(log), follower.protectedFrom),
     };
   }
 

@@ -26,9 +26,9 @@ export class FollowerRole {
   newestEpoch: LeaderEpoch = NO_LEADER_EPOCH;
   /**
    * A durable log that has reached this leader epoch never gives up safe records. It is that of the
-   * last unclean election; null while the cluster does not record those.
+   * last unclean election.
    */
-  protectedFrom: LeaderEpoch | null = null;
+  protectedFrom: LeaderEpoch = 0 as LeaderEpoch;
   /**
    * Whether records above the high watermark count as safe, too. They may have been acknowledged, as
    * a follower hears of that last, and the leader has gone on without comparing logs with this one.
@@ -84,7 +84,7 @@ export class FollowerRole {
   /** Whether the log, with this end, must keep its safe records even if its leader lacks them. */
   protects(end: MarkedEnd): boolean {
     const isDurable = this.#host.log.config.durability === 'durable';
-    return isDurable && this.protectedFrom !== null && !predates(end, this.protectedFrom);
+    return isDurable && !predates(end, this.protectedFrom);
   }
 
   /**

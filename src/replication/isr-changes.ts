@@ -1,7 +1,7 @@
 import { type Backoff, backoffMs } from '../env/backoff.ts';
 import type { Random, Timers } from '../env/ports.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
-import type { LeaderEpoch, TopicId } from '../model/ids.ts';
+import type { TopicId } from '../model/ids.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { InSyncMember, IsrProposal, LeaderView } from './in-sync-replicas.ts';
 import type { Partition } from './partition.ts';
@@ -10,8 +10,6 @@ import type { Partition } from './partition.ts';
 export interface IsrChange {
   readonly topicId: TopicId;
   readonly partition: number;
-  /** Controllers of earlier versions compare it with their own. */
-  readonly leaderEpoch: LeaderEpoch;
   /** The newest change of the partition that the leader knows. */
   readonly partitionEpoch: number;
   /** All in-sync replicas but the leader itself. */
@@ -138,9 +136,9 @@ function wasTaken({ inSync, proposal }: Asked, error: ProtocolError): boolean {
 }
 
 function changeOf(
-  { topicId, topicPartition, leaderEpoch }: Partition,
+  { topicId, topicPartition }: Partition,
   { partitionEpoch, followers }: IsrProposal,
 ): IsrChange {
   const { partition } = topicPartition;
-  return { topicId, partition, leaderEpoch, partitionEpoch, followers };
+  return { topicId, partition, partitionEpoch, followers };
 }

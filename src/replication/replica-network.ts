@@ -159,12 +159,10 @@ export class ReplicaNetwork {
 
   /**
    * Whether the metadata of both brokers have the same incarnation ids for both. A broker epoch is
-   * not enough: it is a position in the metadata log, which a copy of a node can have too. Earlier
-   * versions send only the epoch.
+   * not enough: it is a position in the metadata log, which a copy of a node can have too.
    */
   #isKnown({ nodeId, brokerEpoch, incarnationId, leaderIncarnationId }: Subscriber): boolean {
     if (this.#deps.incarnationOf(nodeId)?.brokerEpoch !== brokerEpoch) return false;
-    if (incarnationId === '') return true;
     return (
       incarnationId === this.#incarnationId(nodeId) &&
       leaderIncarnationId === this.#incarnationId(this.#self.nodeId)

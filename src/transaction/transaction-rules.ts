@@ -27,8 +27,8 @@ export interface Moment {
    * initialize a new or outdated transactional id.
    */
   readonly spareId: ProducerId | undefined;
-  /** The last unclean election of the coordinator's partition; missing while none are recorded. */
-  readonly uncleanEpoch?: number | undefined;
+  /** The last unclean election of the coordinator's partition. */
+  readonly uncleanEpoch?: number;
 }
 
 export interface EnlistedPartition {
@@ -175,7 +175,7 @@ export const abortTransaction = (ongoing: Transaction, moment: Moment): Transact
  * The epoch for the markers of a decision. An outdated commit may have been completed already, and
  * its raised epoch would then commit a part of the producer's next transaction.
  */
-export const markerEpochOf = (ending: Transaction, uncleanEpoch: number | undefined): number =>
+export const markerEpochOf = (ending: Transaction, uncleanEpoch: number): number =>
   ending.status === 'PrepareCommit' && isOutdated(ending, uncleanEpoch)
     ? (ending.previous ?? ending).producerEpoch
     : ending.producerEpoch;

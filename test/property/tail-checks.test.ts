@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { HAND_OVER_LEVEL, METADATA_VERSION } from '../../src/model/features.ts';
 import { TailChecks } from '../../src/replication/tail-checks.ts';
 import { silentLogger } from '../../src/telemetry/logger.ts';
 import { Scheduler } from '../simulation/env/scheduler.ts';
@@ -12,7 +11,6 @@ const SELF = 1;
 const OTHERS = [2, 3, 4];
 /** After this long, one witness may be enough. */
 const EXTRA_WAIT_MS = 2_900;
-const features = [{ name: METADATA_VERSION, min: 1, max: HAND_OVER_LEVEL }];
 
 /**
  * A broker is elected for three partitions whose tails it has cut. The test plays the other brokers
@@ -22,7 +20,6 @@ const features = [{ name: METADATA_VERSION, min: 1, max: HAND_OVER_LEVEL }];
 class Election {
   readonly outcomes: string[] = [];
   readonly violations: string[] = [];
-  isForgotten = false;
   /** The share of requests that get lost. */
   #loss;
   readonly #random;
@@ -30,11 +27,12 @@ class Election {
   readonly #checks;
   readonly #partitions;
   #brokers = new Map(
-    [SELF, ...OTHERS].map((nodeId) => [
-      nodeId,
-      { nodeId, brokerEpoch: 1, state: 'unfenced', features },
-    ]),
+    [SELF, ...OTHERS].map((nodeId) => [nodeId, { nodeId, brokerEpoch: 1, state: 'unfenced' }]),
   );
+
+  get unchecked() {
+    return this.#partitions.filter((each) => this.#checks.unchecked.has(each));
+  }
 
   constructor(random) {
     this.#random = random;
@@ -45,13 +43,8 @@ class Election {
       timers: { after: (ms, happen) => scheduler.after(ms, happen) },
       logger: silentLogger,
       background: (_, work) => work.catch((error) => this.violations.push(`${error}`)),
-      logs: {
-        hasTruncatedTail: () => true,
-        markTailsChecked: async () => {
-          this.isForgotten = true;
-        },
-      },
-      image: () => ({ brokers: this.#brokers, features: new Map() }),
+      logs: {},
+      image: () => ({ brokers: this.#brokers }),
       logEnds: (nodeId, requests) => this.#call(() => this.#respond(nodeId, requests), []),
       handOver: (all) => this.#call(() => all.map((each) => this.#handOver(each))),
       passed: (partition) => this.#lead(partition),
@@ -191,7 +184,7 @@ test('a broker with a cut tail leads or hands over without losing records that o
     const election = new Election(new SimulatedRandom(seed));
     await election.run();
     expect(election.violations, `seed ${seed}`).toEqual([]);
-    expect([election.outcomes.length, election.isForgotten], `seed ${seed}`).toEqual([3, true]);
+    expect([election.outcomes.length, election.unchecked], `seed ${seed}`).toEqual([3, []]);
     outcomes.push(...election.outcomes);
   }
   for (const outcome of ['led', 'handed over'])

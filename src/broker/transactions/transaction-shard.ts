@@ -85,7 +85,7 @@ export interface TransactionShardDeps {
   /** The leader epoch of the shard's partition. */
   readonly coordinatorEpoch: number;
   /** See `Moment`. */
-  readonly uncleanEpoch: number | undefined;
+  readonly uncleanEpoch: number;
   readonly idExpirationMs: number;
   nextProducerId(above: ProducerId | undefined): Promise<ProducerId>;
   /** Confirms that no other broker leads the shard's partition by now. */

@@ -186,7 +186,6 @@ export const fromIsrRequest = (request: messages.ChangeIsrRequest): IsrRequest =
   changes: request.changes.map((change) => ({
     topicId: topicIdOf(change.topicId),
     partition: fromZero(change.partition, 'a partition'),
-    leaderEpoch: leaderEpochOf(change.leaderEpoch),
     partitionEpoch: fromZero(change.partitionEpoch, 'a partition epoch'),
     followers: change.followers.map((member) => ({
       nodeId: nodeIdOf(member.nodeId),

@@ -140,8 +140,7 @@ export function encodeCheckpoints(
   for (const checkpoint of checkpoints) encodeCheckpoint(out, checkpoint);
   out.int64(journal.part);
   out.int64(journal.position);
-  // These fields are last because older versions do not read that far. They drop the fields when
-  // they write the file.
+  // Each release has added its fields at the end, so a stored file may end before any group below.
   for (const { claimedTimes, uncheckedBefore, highWatermark } of checkpoints) {
     out.int32(claimedTimes?.length ?? -1);
     for (const base of claimedTimes ?? []) out.int64(base);
@@ -244,17 +243,17 @@ const decodeCleanStop = (reader: ByteReader): CleanStop => ({
 });
 
 function decodeParts(reader: ByteReader, point: Omit<JournalPoint, 'parts'>): number[] {
-  // The first versions removed a part while the checkpoints still named it.
+  // The writers of the shortest files removed a part while the checkpoints still named it.
   if (reader.remaining === 0) return [];
   reader.int8();
   if (reader.remaining === 0) return point.position > 0 ? [point.part] : [];
   return Array.from({ length: reader.count(reader.int32(), 8) }, () => reader.int64());
 }
 
-/** Fields that the first released version does not write. */
+/** Fields that the oldest stored checkpoints lack. */
 type LaterFields = Pick<LogCheckpoint, 'claimedTimes' | 'uncheckedBefore' | 'highWatermark'>;
 
-/** Fields that versions without compaction do not write. */
+/** Fields that checkpoints from before compaction lack. */
 type CompactionFields = Pick<LogCheckpoint, 'firstDirtyOffset' | 'tombstonesFrom'>;
 
 const NOT_COMPACTED: CompactionFields = { firstDirtyOffset: offset(0), tombstonesFrom: offset(0) };

@@ -13,6 +13,11 @@ import {
  */
 export const IDENTITY_FILE = 'identity.json';
 export const CHECKPOINT_FILE = 'durable-marks';
+/**
+ * An operator gives up the commit journal by writing the name of its newest part into this file.
+ * Releases up to 0.5.0 also listed truncated logs there. Those lines mean nothing, as every replica
+ * is checked after a crash.
+ */
 export const TRUNCATED_TAILS_FILE = 'cut-tails';
 export const PROBE_FILE = 'disk-probe';
 export const TOPIC_ID_FILE = 'partition.metadata';

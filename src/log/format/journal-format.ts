@@ -54,8 +54,7 @@ export type JournalEntry = JournalWrite | JournalVoid;
  * frames that were written before it. `chain` is the last checksum.
  *
  * Without the mark, frames that have turned to zeros would look like space that was never used.
- * Earlier releases write no mark. They take it for a torn frame, so they still read all frames
- * before it.
+ * An old journal, of which the checkpoints name no parts, may lack the mark.
  */
 const MAGIC = 0x56_52_56_4a; // "VRVJ"
 const VERSION = 1;

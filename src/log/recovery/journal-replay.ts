@@ -25,7 +25,6 @@ import {
   type JournalWrite,
 } from '../format/journal-format.ts';
 import { LeaderEpochs } from '../format/leader-epochs.ts';
-import { TruncatedTails } from './truncated-tails.ts';
 
 /** The commit journal that an earlier process has left. */
 export interface FoundJournal {
@@ -63,7 +62,9 @@ export async function readJournal(
   const newest = Math.max(checkpointed.part, ...checkpointed.parts);
   const named = journalFile(newest);
   const wasRemovedByOperator =
-    !names.includes(named) && (await TruncatedTails.open(files, directory, names)).givesUp(named);
+    !names.includes(named) &&
+    names.includes(TRUNCATED_TAILS_FILE) &&
+    wordsOf(await files.readFile(`${directory}/${TRUNCATED_TAILS_FILE}`)).includes(named);
   const unusable = (problem: string): StorageError =>
     new StorageError(
       `${problem}; it may hold acknowledged records of partitions that are not in their own files yet. ${replaceOrRepair(`go on without those records: write ${named} into a file ${TRUNCATED_TAILS_FILE} in that folder and remove all commit-journal files; the node then leads only after it has asked the other replicas for more`)}`,
@@ -99,7 +100,7 @@ export async function readJournal(
     const rest = bytes.subarray(part.end);
     // Only a part with a frame vouches for the end of the part before.
     if (hasFrame) torn = null;
-    // A part has an end mark before the checkpoints name it. Versions without marks name no parts.
+    // A part has an end mark before the checkpoints name it. Old checkpoints name no parts.
     const needsMark = rest.length > 0 || checkpointed.parts.includes(number);
     if (needsMark && !isCleanEnd(rest, part.chain)) {
       torn = { where: `${path} at byte ${part.end}`, bytes: rest.length };
@@ -115,6 +116,8 @@ export async function readJournal(
     writesOf: (key) => writes.get(nameOf(key)) ?? [],
   };
 }
+
+const wordsOf = (bytes: Uint8Array): string[] => Buffer.from(bytes).toString().split(/\s+/);
 
 /**
  * Removes the journal after its content was written to the files of the logs. Each part is removed

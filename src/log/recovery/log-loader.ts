@@ -4,7 +4,7 @@ import { BadSectorError } from '../disk/bad-sectors.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
 import type { RetiredFolders } from '../disk/retired-folders.ts';
 import type { CleanStop, LogCheckpoint } from '../format/checkpoints.ts';
-import { parseFolder, retiredFolder } from '../format/file-names.ts';
+import { parseFolder, retiredFolder, TRUNCATED_TAILS_FILE } from '../format/file-names.ts';
 import { idOf, type LogIdentity, logIdentity } from '../log-identity.ts';
 import type { LogReports } from '../log-reports.ts';
 import type { LogShared } from '../log-shared.ts';
@@ -22,16 +22,9 @@ import {
 import { recoverLog, TORN_TAIL } from './log-recovery.ts';
 import { RecoveryProgress, type RecoveryState } from './recovery-progress.ts';
 import { readTopicId } from './topic-id-file.ts';
-import { ALL_LOGS, TruncatedTails } from './truncated-tails.ts';
 
 const GIVEN_UP =
   'the commit journal is given up: acknowledged records may be lost, unless another replica has them';
-
-/**
- * The stop record after a crash. It vouches for no broker epoch. A process that stops before it
- * registers passes it on.
- */
-const CRASHED: CleanStop = { brokerEpoch: -1, unchecked: [] };
 
 /** Tells the loader which topics exist. */
 export interface LoaderOwner {
@@ -57,12 +50,14 @@ export interface OpeningDirectory {
 export interface LoadedDirectory {
   /** Topics that may have lost acknowledged records when an earlier process crashed. */
   readonly lossyTopics: readonly TopicId[];
-  readonly truncatedTails: TruncatedTails;
   /** See `LogDirectory.cleanStop`. */
   readonly cleanStop: CleanStop | undefined;
   readonly nextJournalNumber: number;
   readonly scannedBytes: number;
-  /** Removes the old journal and the deleted folders. The new checkpoints must be durable first. */
+  /**
+   * Removes the old journal, `cut-tails` and the deleted folders. The new checkpoints must be
+   * durable first.
+   */
   cleanUp(): Promise<void>;
 }
 
@@ -86,7 +81,6 @@ export class LogLoader {
   readonly #reporter: LogReports;
   /** The folders of the logs so far, by `idOf`. */
   readonly #opened = new Map<string, string>();
-  #truncatedTails!: TruncatedTails;
 
   constructor(path: string, shared: LogShared, owner: LoaderOwner, directory: OpeningDirectory) {
     this.#path = path;
@@ -110,7 +104,6 @@ export class LogLoader {
       unsyncedTopics,
       cleanStop,
     } = await readCheckpoints(files, path);
-    const areAllClean = checkpoints.size > 0 && checkpoints.values().every((log) => log.isClean);
     const journal = await readJournal(files, path, journaled);
     if (journal.torn !== null)
       this.#reporter.warn(journal.torn, journal.wasRemovedByOperator ? GIVEN_UP : TORN_TAIL);
@@ -121,8 +114,6 @@ export class LogLoader {
     const folders: { name: string; topicPartition: TopicPartition }[] = [];
     const names = await files.list(path);
     await this.#shared.scratch.removeLeftOvers(names);
-    this.#truncatedTails = await TruncatedTails.open(files, path, names);
-    if (journal.torn !== null) await this.#truncatedTails.note(ALL_LOGS);
     for (const name of names) {
       const folder = parseFolder(name);
       if (folder?.kind === 'partition') folders.push({ name, ...folder });
@@ -162,13 +153,14 @@ export class LogLoader {
     }
     return {
       lossyTopics: unsyncedTopics,
-      truncatedTails: this.#truncatedTails,
-      cleanStop: cleanStop ?? (areAllClean ? undefined : CRASHED),
+      cleanStop,
       nextJournalNumber: journal.nextNumber,
       scannedBytes: progress.state.scannedBytes,
-      cleanUp: () => {
+      cleanUp: async () => {
         renamed.resolve();
-        return removeJournal(files, path, journal);
+        await removeJournal(files, path, journal);
+        if (names.includes(TRUNCATED_TAILS_FILE))
+          await files.removeFile(`${path}/${TRUNCATED_TAILS_FILE}`);
       },
     };
   }
@@ -217,7 +209,6 @@ export class LogLoader {
         files,
         reporter: this.#reporter,
         onScanned: (bytes) => progress.scanned(bytes),
-        beforeTruncate: () => this.#truncatedTails.note(name),
       });
       this.#directory.add(identity, config, { recovered });
     } catch (error) {

@@ -66,8 +66,6 @@ export interface RecoveryPorts {
   readonly reporter: LogReports;
   /** Called with the number of bytes checked since the last call. */
   readonly onScanned: (bytes: number) => void;
-  /** Awaited before a torn tail is truncated. */
-  readonly beforeTruncate: () => Promise<void>;
 }
 
 /**
@@ -105,7 +103,6 @@ class Recovery {
   readonly #files: FileSystem;
   readonly #reporter: LogReports;
   readonly #onScanned: (bytes: number) => void;
-  readonly #beforeTruncate: () => Promise<void>;
   readonly #epochs: LeaderEpochs;
   #segments: Segment[] = [];
   #logStartOffset: Offset = offset(0);
@@ -129,7 +126,6 @@ class Recovery {
     this.#files = ports.files;
     this.#reporter = ports.reporter;
     this.#onScanned = ports.onScanned;
-    this.#beforeTruncate = ports.beforeTruncate;
     this.#epochs = new LeaderEpochs(checkpoint?.epochs);
   }
 
@@ -378,7 +374,6 @@ class Recovery {
     if (walk.problem !== null) {
       const lost = segment.sizeInBytes - walk.position;
       this.#reporter.warn({ where, bytes: lost, problem: walk.problem }, TORN_TAIL);
-      await this.#beforeTruncate();
       await file.truncate(walk.position);
     }
     if (isLast) {

@@ -296,7 +296,7 @@ export class CommitJournal {
   /**
    * Removes a part durably. If a power cut brought it back without the next part, the void entries
    * there would be missing, and its stale writes would count again. After an orderly stop, it would
-   * also meet an earlier version that cannot read it, or bring back records that were purged.
+   * also bring back records that were purged.
    */
   async #remove(used: UsedPart): Promise<void> {
     const { file } = used.part;

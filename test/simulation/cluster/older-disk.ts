@@ -3,14 +3,12 @@ import {
   CHECKPOINT_FILE,
   parseFolder,
   parseJournalFile,
-  TRUNCATED_TAILS_FILE,
 } from '../../../src/log/format/file-names.ts';
 import { DATA_DIR } from '../../support/server-cluster.ts';
 import type { DiskState } from '../env/disk-state.ts';
 
 const belongsToLogs = (name: string): boolean =>
-  [CHECKPOINT_FILE, TRUNCATED_TAILS_FILE].includes(name) ||
-  (parseFolder(name) ?? parseJournalFile(name)) !== undefined;
+  name === CHECKPOINT_FILE || (parseFolder(name) ?? parseJournalFile(name)) !== undefined;
 
 /**
  * Takes a snapshot of a node's logs. The returned function puts it back, while the node is down.

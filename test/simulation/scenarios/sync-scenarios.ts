@@ -2,6 +2,7 @@ import { levelStore } from '../../../src/client/replay/checkpoint-stores.ts';
 import { openIdentity } from '../../../src/log/disk/identity.ts';
 import { offsetsOf, parseJournalFile } from '../../../src/log/format/file-names.ts';
 import { verifyFolder } from '../../../src/log/recovery/inspect.ts';
+import { TORN_TAIL } from '../../../src/log/recovery/log-recovery.ts';
 import {
   leaderEpoch,
   nodeId,
@@ -272,7 +273,7 @@ export const syncScenarios: readonly SyncScenario[] = [
       for (let tag = 0; tag < 2; tag++) await world.appendDurably(makeBatch({ tag }));
       await world.run(world.directory.emptyJournal());
       await world.crashAndOpen('power');
-      const isCut = world.directory.hasTruncatedTail({ topic: 'orders', partition: 0 });
+      const isCut = world.reports.some(({ message }) => message === TORN_TAIL);
       return isCut ? 'the part counts as emptied' : undefined;
     },
   },
@@ -308,24 +309,6 @@ export const syncScenarios: readonly SyncScenario[] = [
       const { length } = makeBatch({});
       if (bytes.length !== 3 * length) return `${bytes.length} of ${3 * length} bytes are there`;
       return bytes.every((byte) => byte === 0) ? 'only zeros are there' : undefined;
-    },
-  },
-  {
-    name: 'a tail that recovery cuts',
-    async play(stage) {
-      const { world } = stage;
-      await world.start();
-      await world.appendDurably(makeBatch({}));
-      world.crash('power');
-      const segment = '00000000000000000000.log';
-      const size = await world.sizeOf(segment);
-      const file = await world.run(world.env.files.open(`${FOLDER}/${segment}`, 'write'));
-      await world.run(file.write(size, [makeBatch({}).subarray(0, 30)]).then(() => file.sync()));
-      world.crash('process');
-      await stage.crashAt('power', { path: /\.log$/, count: 1 }, () => world.beginOpening());
-      await world.open();
-      const isKnown = world.directory.hasTruncatedTail({ topic: 'orders', partition: 0 });
-      return isKnown ? undefined : 'the cut is forgotten';
     },
   },
   {

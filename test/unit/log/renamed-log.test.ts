@@ -88,22 +88,10 @@ test('a log that is deleted on its way leaves nothing, and a stop on the way los
   expect(rangeOf(stopped.directory.log(at(HIDDEN)))).toEqual([3, 20, null]);
 });
 
-test('a log that is damaged, or has cut its tail, still is under its new name', async () => {
+test('a log that is damaged still is under its new name', async () => {
   const world = await filled(1);
   await world.restartCleanly();
-  await world.appendDurably(makeBatch());
-  await world.run(world.log.writer.settleJournal());
-  world.crash('process');
-  await world.open();
   const last = (await world.names()).findLast((name) => name.endsWith('.log'))!;
-  const file = await world.run(world.env.files.open(`${ROOT}/orders-0/${last}`, 'write'));
-  await world.run(file.write(await world.sizeOf(last), [new Uint8Array(30).fill(7)]));
-  await world.crashAndOpen('process');
-  await world.run(world.directory.rename(topicPartition, orders, HIDDEN));
-  await world.crashAndOpen('power');
-  expect(world.directory.hasTruncatedTail(at(HIDDEN))).toBe(true);
-
-  await world.run(world.directory.rename(at(HIDDEN), orders, 'orders'));
   await world.cutFile(last, 10);
   await world.crashAndOpen('power');
   await world.run(world.directory.rename(topicPartition, orders, HIDDEN));

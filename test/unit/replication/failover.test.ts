@@ -71,7 +71,7 @@ test('a leader that wrote nothing leaves its mark, by which others find where th
   world.elect(3, 1, { told: [3], isr: [3], minInSync: 1 });
   world.append(3, 5);
   await world.pass(100);
-  world.elect(1, 2, { told: [1, 2] });
+  world.elect(1, 2, { told: [1, 2], isUnclean: true });
   await world.pass(100);
   world.elect(2, 3, { told: [1, 2] });
   world.append(2);
@@ -140,7 +140,7 @@ test('a follower cuts first and learns the high watermark after that', async () 
   world.elect(1, 1, { told: [1], isr: [1], minInSync: 1 });
   world.append(1, 5);
   await world.pass(100);
-  world.elect(2, 2, { told: [2, 3], isr: [2, 3] });
+  world.elect(2, 2, { told: [2, 3], isr: [2, 3], isUnclean: true });
   world.append(2, 9);
   await world.replicated(2, [2, 3]);
   const old = world.replica(1).partition;

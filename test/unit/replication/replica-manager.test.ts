@@ -107,7 +107,7 @@ test('a follower that is never heard of is taken out of the in-sync set', async 
   world.follow();
   world.manager.partition('t', 0)!.append(makeBatch(), 'client');
   await world.logs.settle(10_000);
-  expect(world.asked).toMatchObject([{ partition: 0, leaderEpoch: 0, followers: [] }]);
+  expect(world.asked).toMatchObject([{ partition: 0, followers: [] }]);
 });
 
 test('a topic that was deleted while the logs were opened is gone, also if it was made anew', async () => {
@@ -158,7 +158,12 @@ test('a follower is served by the leader of the very epoch that it follows', asy
   const { clusterId } = world.metadata.image.cluster!;
   const self = { protocolVersion: 1, clusterId, nodeId: nodeId(2), leaderId: nodeId(1) };
   events.onMessage({
-    subscriber: { ...self, brokerEpoch: world.metadata.broker(2).brokerEpoch, incarnationId: '' },
+    subscriber: {
+      ...self,
+      brokerEpoch: world.metadata.broker(2).brokerEpoch,
+      incarnationId: world.metadata.broker(2).incarnationId,
+      leaderIncarnationId: world.metadata.broker(1).incarnationId,
+    },
     creditBytes: 1_000,
     positions: [position(1, 0), position(2, 1), position(3, 2), position(4, 1, new Uint8Array(16))],
     progress: [],

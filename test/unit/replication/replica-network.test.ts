@@ -54,15 +54,10 @@ test('a process that the metadata do not know is refused, and the known follower
   world.elect(1, 1);
   await world.pass(1_000);
   const copies = [{ incarnationId: 'copy' }, { leaderIncarnationId: 'copy' }];
-  for (const more of [...copies, { brokerEpoch: 1 }, { incarnationId: '', brokerEpoch: 3 }]) {
+  for (const more of [...copies, { brokerEpoch: 1 }, { incarnationId: '' }]) {
     expect(await presented(world, more)).toContain('know each other as other processes');
   }
   expect(world.said(2, 'the stream from a leader has ended')).toEqual([]);
-});
-
-test('a follower of an earlier version counts by its broker epoch', async () => {
-  const world = await ReplicaWorld.open([1, 2]);
-  expect(await presented(world, { incarnationId: '', leaderIncarnationId: '' })).toBe('accepted');
 });
 
 test('a partition that changes its leader follows the new one alone', async () => {
@@ -108,13 +103,19 @@ test('what a follower has flushed counts also if it says so together with its po
       connect: () => undefined,
       find: () => partition,
       reported: () => {},
-      incarnationOf: (id) => ({ brokerEpoch: id, incarnationId: '' }),
+      incarnationOf: (id) => ({ brokerEpoch: id, incarnationId: `${id}` }),
     },
   );
   const stream = network.accept({ send: () => true, sendShared: () => true });
   const at = { session: 1, flushedOffset: offset(0), logStartOffset: offset(0) };
   const position = { partition: 0, leaderEpoch: leaderEpoch(2), lastEpoch: leaderEpoch(2) };
-  const subscriber = { clusterId: 'c', nodeId: nodeId(2), leaderId: nodeId(1), incarnationId: '' };
+  const subscriber = {
+    clusterId: 'c',
+    nodeId: nodeId(2),
+    leaderId: nodeId(1),
+    incarnationId: '2',
+    leaderIncarnationId: '1',
+  };
   stream.onMessage({
     creditBytes: 0,
     subscriber: { protocolVersion: REPLICATE_VERSION, brokerEpoch: brokerEpoch(2), ...subscriber },

@@ -25,6 +25,7 @@ export interface Replica {
 }
 
 interface Sets {
+  readonly isUnclean?: boolean;
   /** All replicas, if not given. */
   readonly isr?: readonly number[];
   readonly minInSync?: number;
@@ -80,7 +81,7 @@ export class ReplicaWorld {
   }
 
   /** One replica leads from now on, and the others follow it. */
-  elect(leader: number, epoch: number, { isr, minInSync = 2, told }: Sets = {}): void {
+  elect(leader: number, epoch: number, { isr, minInSync = 2, told, isUnclean }: Sets = {}): void {
     const replicas = [...this.replicas.keys()].map(nodeId);
     const leadership = {
       leaderEpoch: leaderEpoch(epoch),
@@ -88,9 +89,9 @@ export class ReplicaWorld {
       isr: isr?.map(nodeId) ?? replicas,
       partitionEpoch: ++this.#partitionEpoch,
       minInSync,
-      hasMarkers: true,
     };
     for (const { id, partition, network, logs } of this.replicas.values()) {
+      if (isUnclean) partition.follower.protectedFrom = leadership.leaderEpoch;
       if (told?.includes(id) === false || !logs.machine.incarnation.isAlive) continue;
       if (id === leader) {
         network.unfollow(partition);

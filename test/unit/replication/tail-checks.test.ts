@@ -2,6 +2,8 @@ import { expect, test } from 'vitest';
 import { askLogEnds } from '../../../src/broker/offsets/end-offsets.ts';
 import { openClient } from '../../../src/client/client.ts';
 import { replaceFile } from '../../../src/env/replace-file.ts';
+import { encodeCheckpoints } from '../../../src/log/format/checkpoints.ts';
+import { readCheckpoints } from '../../../src/log/write/checkpoint-file.ts';
 import { rotFile } from '../../simulation/env/bit-rot.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 
@@ -41,37 +43,60 @@ async function written(minimum, more = {}) {
     rotFile(disk, SEGMENT, { type: 'flip', position: 100, bit: 0 });
   };
   const said = (part) => cluster.node(leader).log.some(({ message }) => message.includes(part));
-  const hasNote = () => disk.tree.find('/data/cut-tails', 'test') !== undefined;
-  return { cluster, client, start, send, leader, others, damage, said, hasNote };
+  return { cluster, client, start, send, leader, others, damage, said };
 }
 
 test.for(['1', '2'])(
   'with a minimum of %s, a leader that has cut acknowledged records lets another replica lead',
   async (minimum) => {
-    const { cluster, start, send, damage, said, hasNote } = await written(minimum);
+    const { start, send, damage, said } = await written(minimum);
     await damage();
     await start(IDS);
     expect(await send()).toBe(3);
     // Otherwise an eligible replica may be elected first.
     if (minimum === '1') expect(said('lets a newer one lead')).toBe(true);
-    await cluster.pass(2_000);
-    expect(hasNote()).toBe(false);
   },
 );
 
-test('the cut is remembered through another crash', async () => {
-  const { cluster, start, send, leader, others, damage, hasNote } = await written('1');
+test('it stays unchecked through another crash', async () => {
+  const { cluster, start, send, leader, others, damage } = await written('1');
   await damage();
   // It gets its metadata from a node whose logs never open.
   const { machine } = cluster.node(others[0]);
   machine.disk.plan({ operation: 'open', path: /t-0/, isStuck: true, times: Infinity });
   void cluster.start(others[0], SETTINGS);
   await start([leader]);
-  expect(hasNote()).toBe(true);
   for (const id of [leader, others[0]]) cluster.crash(id, 'power');
   machine.disk.clearFaults();
   await start(IDS);
   expect(await send()).toBe(3);
+});
+
+test('a clean stop of 0.3.0, which noted its cut in cut-tails, leaves the replica unchecked', async () => {
+  const { cluster, start, send, leader, others, damage, said } = await written('1');
+  await damage();
+  const { machine: stuck } = cluster.node(others[0]);
+  stuck.disk.plan({ operation: 'open', path: /t-0/, isStuck: true, times: Infinity });
+  void cluster.start(others[0], SETTINGS);
+  await start([leader]);
+  await cluster.stop(leader);
+  cluster.crash(others[0]);
+  stuck.disk.clearFaults();
+  const { machine } = cluster.node(leader);
+  machine.restart();
+  const { files } = machine.env;
+  // That release stored neither epoch markers nor a record of the stop.
+  const { logs, journal, cleanStop } = await cluster.run(readCheckpoints(files, '/data'));
+  expect(cleanStop.unchecked).toHaveLength(1);
+  const unmarked = Array.from(logs.values(), ({ marker: _, ...checkpoint }) => checkpoint);
+  await cluster.run(
+    replaceFile(files, '/data', 'durable-marks', encodeCheckpoints(unmarked, journal)),
+  );
+  await cluster.run(replaceFile(files, '/data', 'cut-tails', Buffer.from('t-0')));
+  await start(IDS);
+  expect(await send()).toBe(3);
+  expect(said('lets a newer one lead')).toBe(true);
+  expect(machine.disk.state.tree.find('/data/cut-tails', 'test')).toBeUndefined();
 });
 
 test('without another report it does not lead', async () => {

@@ -3,9 +3,10 @@ import { decodeChecked, encodeChecked } from '../../../../src/log/format/checked
 import { NO_JOURNAL } from '../../../../src/log/format/journal-format.ts';
 import { inspectJournal } from '../../../../src/log/recovery/inspect-journal.ts';
 import { raisedCheckpoint, readJournal } from '../../../../src/log/recovery/journal-replay.ts';
+import { TORN_TAIL } from '../../../../src/log/recovery/log-recovery.ts';
 import { offset, topicId } from '../../../../src/model/ids.ts';
 import { BatchView } from '../../../../src/records/batch-view.ts';
-import { epoch0, JOURNAL, LogWorld, makeBatch, ROOT, topicPartition } from '../log-world.ts';
+import { epoch0, JOURNAL, LogWorld, makeBatch, ROOT } from '../log-world.ts';
 
 const PART = 'commit-journal.00000000000000000001';
 const SEGMENT = '00000000000000000000.log';
@@ -25,6 +26,9 @@ async function journaled(journalBytes = 1_000_000): Promise<LogWorld> {
   await world.appendDurably(makeBatch({ tag: 3 }));
   return world;
 }
+
+const isReportedTorn = ({ reports }: LogWorld): boolean =>
+  reports.some(({ message }) => message === TORN_TAIL);
 
 async function change(
   world: LogWorld,
@@ -190,7 +194,7 @@ describe('a damaged journal', () => {
     await change(world, PART, (bytes) => bytes.subarray(0, endOf(bytes) - 1));
     await world.open();
     expect(world.log.logEndOffset).toBe(3);
-    expect(world.directory.hasTruncatedTail(topicPartition)).toBe(true);
+    expect(isReportedTorn(world)).toBe(true);
   });
 
   it.each<[string, (part: Uint8Array, lastFrame: number) => Uint8Array, number, boolean]>([
@@ -214,10 +218,10 @@ describe('a damaged journal', () => {
     await change(world, PART, (part) => edit(part, lastFrame));
     await world.open();
     expect(world.log.logEndOffset).toBe(endOffset);
-    expect(world.directory.hasTruncatedTail(topicPartition)).toBe(isCut);
+    expect(isReportedTorn(world)).toBe(isCut);
   });
 
-  it('notes a cut at any byte of the first commits', async () => {
+  it('reports a cut at any byte of the first commits', async () => {
     for (let size = 0, isWhole = false; !isWhole; size++) {
       const world = new LogWorld(1);
       world.config = { ...world.config, ...JOURNAL, checkpointIntervalMs: 3_600_000 };
@@ -229,11 +233,11 @@ describe('a damaged journal', () => {
         return part.subarray(0, size);
       });
       await world.open();
-      expect.soft(world.directory.hasTruncatedTail(topicPartition), `${size} bytes`).toBe(!isWhole);
+      expect.soft(isReportedTorn(world), `${size} bytes`).toBe(!isWhole);
     }
   });
 
-  it('needs no end mark if the checkpoints name no part, as in earlier versions', async () => {
+  it('needs no end mark if the checkpoints name no part, as in old folders', async () => {
     const world = await journaled();
     world.crash('power');
     await change(world, PART, (part) => part.subarray(0, endOf(part)));
@@ -261,13 +265,13 @@ describe('a damaged journal', () => {
     });
   });
 
-  it('notes a cut although an empty part follows', async () => {
+  it('reports a cut although an empty part follows', async () => {
     const world = await journaled();
     world.crash('process');
     await change(world, PART, (bytes) => bytes.subarray(0, endOf(bytes) - 1));
     await world.run(world.env.files.open(`${ROOT}/${PART.slice(0, -1)}2`, 'create'));
     await world.open();
-    expect(world.directory.hasTruncatedTail(topicPartition)).toBe(true);
+    expect(isReportedTorn(world)).toBe(true);
   });
 
   it('is refused if another part follows and knows more of it', async () => {
@@ -322,7 +326,7 @@ describe('a missing journal', () => {
     await expect(world.open()).rejects.toThrow(`${PART} is missing; it may hold acknowledged`);
   });
 
-  it('is given up when the operator names it, and not when the node has noted a cut', async () => {
+  it('is given up when the operator names it, and not for the line of a node before 0.6.0', async () => {
     const world = await withoutJournal();
     await world.run(world.env.files.open(`${ROOT}/cut-tails`, 'create'));
     await change(world, 'cut-tails', () => Buffer.from('*'));
@@ -333,7 +337,9 @@ describe('a missing journal', () => {
       expect.stringContaining('given up: acknowledged records may be lost'),
     );
     expect(world.log.logEndOffset).toBe(1);
-    expect(world.directory.hasTruncatedTail(topicPartition)).toBe(true);
+    expect(await rootOf(world)).not.toContain('cut-tails');
+    await world.crashAndOpen('power');
+    expect(world.log.logEndOffset).toBe(1);
   });
 
   /** The checkpoints as a version writes them that does not know their last bytes. */

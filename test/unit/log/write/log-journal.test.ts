@@ -234,16 +234,6 @@ it('the journal can be switched off', async () => {
   expect(await sizeOf(world)).toBe(3 * length);
 });
 
-it('a setting of the earlier rules is accepted with a warning', async () => {
-  const { reports } = await journaling({ journalCommitsMin: 0 });
-  expect(reports.filter(({ level }) => level === 'warn')).toMatchObject([
-    {
-      fields: { setting: 'log.journal.commits.min' },
-      message: expect.stringContaining('log.journal.commit.max.bytes'),
-    },
-  ]);
-});
-
 it.each([
   [1000, ['warn', 'info']],
   [0, []],

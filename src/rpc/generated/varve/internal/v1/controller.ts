@@ -260,7 +260,6 @@ export interface ChangeIsrRequest {
 export interface IsrChange {
   readonly topicId: string;
   readonly partition: number;
-  readonly leaderEpoch: number;
   readonly partitionEpoch: number;
   readonly followers: readonly InSyncMember[];
 }

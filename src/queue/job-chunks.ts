@@ -57,8 +57,8 @@ export interface Chunk {
   readonly jobs: Uint8Array;
 }
 
-/** What format 2 is to store. */
 export interface Details {
+  /** Whether the last errors of the jobs are stored. */
   readonly hasErrors: boolean;
   readonly drops: readonly Drop[];
 }
@@ -88,14 +88,13 @@ export const CHUNK_OFFSETS = 256;
 
 export const chunkOf = (offset: number): number => Math.floor(offset / CHUNK_OFFSETS);
 
+const FORMAT = 3;
 const Flag = { order: 3, wait: 4, error: 8, sameError: 16, lock: 32, started: 64 } as const;
 const NO_JOBS = new Uint8Array(0);
 const writer = new ByteWriter();
 
 /**
- * Format 2 needs `details`, and metadata.version 6. Format 3 has the same layout, and marks a
- * chunk with the cursor of records without a key. Releases before 0.4.0 would skip those records,
- * so they must refuse the chunk if a backup brings it to them.
+ * Writes format 3. Releases up to 0.5.0 also stored format 2, which has the same layout, and format 1.
  *
  *     format int8 = 1, 2 or 3
  *     from format 2: number of drops uvarint, and for each: offset within the chunk uvarint | leader epoch varint
@@ -109,14 +108,12 @@ const writer = new ByteWriter();
  *         32: lock id, minus the one that was written last, varlong
  *         64: key hash of a started job int64
  */
-export function encodeJobs(jobs: readonly (Job | undefined)[], details?: Details): Uint8Array {
+export function encodeJobs(jobs: readonly (Job | undefined)[], details: Details): Uint8Array {
   writer.clear();
-  const hasKeylessCursor = jobs.some((job) => job?.blocksOthers && job.keyHash === KEYLESS);
-  const format = hasKeylessCursor ? 3 : details === undefined ? 1 : 2;
-  writer.int8(format);
-  if (format > 1) writer.uvarint(details?.drops.length ?? 0);
+  writer.int8(FORMAT);
+  writer.uvarint(details.drops.length);
   const emptyLength = writer.length;
-  for (const { offset, leaderEpoch } of details?.drops ?? []) {
+  for (const { offset, leaderEpoch } of details.drops) {
     writer.uvarint(offset % CHUNK_OFFSETS);
     writer.varint(leaderEpoch);
   }
@@ -129,7 +126,7 @@ export function encodeJobs(jobs: readonly (Job | undefined)[], details?: Details
     writer.varlong(dueMs);
     writer.varint(fatalError === undefined ? -1 : Buffer.byteLength(fatalError));
     if (fatalError !== undefined) writer.utf8(fatalError);
-    const flags = details === undefined ? 0 : flagsOf(job, details, error);
+    const flags = flagsOf(job, details, error);
     writer.int8(flags | (keyHash === undefined ? 0 : 1 + Number(job.blocksOthers)));
     if (keyHash !== undefined) writer.int64(keyHash);
     if (flags & Flag.wait) writer.varlong(job.waitMs);
@@ -165,7 +162,7 @@ export function decodeChunk({ index, jobs: bytes }: Chunk): { jobs: Job[]; drops
   if (bytes.length === 0) return { jobs, drops };
   const reader = new ByteReader(bytes);
   const format = reader.int8();
-  if (format < 1 || format > 3)
+  if (format < 1 || format > FORMAT)
     throw new CorruptError(
       `the jobs of a queue have format ${format}, which a newer version has written`,
     );

@@ -2,7 +2,7 @@ import { topicByName } from '../../metadata/image.ts';
 import { jobTopicsOf, type QueueImage, startIn } from '../../metadata/queues.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
-import { type Chunk, decodeJobs, encodeJobs } from '../../queue/job-chunks.ts';
+import { type Chunk, decodeJobs, encodeJobs, type Job } from '../../queue/job-chunks.ts';
 import type { QueueStates } from '../../queue/state-shard.ts';
 import type { Facts, Warn } from './inspect-target.ts';
 import { type Relative, relativesOf } from './live-topics.ts';
@@ -233,7 +233,7 @@ function continued(live: Jobs, end: number, saved: Jobs | undefined): Jobs {
     const behind = decodeJobs(chunk).filter(({ offset }) => offset >= end);
     byIndex.set(chunk.index, [...(byIndex.get(chunk.index) ?? []), ...behind]);
   }
-  const chunks = Array.from(byIndex, ([index, jobs]) => ({ index, jobs: encodeJobs(jobs) }));
+  const chunks = Array.from(byIndex, ([index, jobs]) => ({ index, jobs: encodeRestored(jobs) }));
   return { nextOffset: saved.nextOffset, chunks };
 }
 
@@ -245,6 +245,13 @@ function choiceOf(
   const none = topic.limits.map(({ end }) => finishedTo(end));
   return { progress, jobs: jobsOnlyIn(topic, partitions, none), partitions };
 }
+
+/** No job runs in the restored cluster, and an error may quote an event that was erased since. */
+const encodeRestored = (jobs: readonly Job[]): Uint8Array =>
+  encodeJobs(
+    jobs.map((job) => ({ ...job, waitMs: 0, lockId: 0, startedKeyHash: undefined })),
+    { hasErrors: false, drops: [] },
+  );
 
 const finishedTo = (nextOffset: number): Jobs => ({ nextOffset, chunks: [] });
 
@@ -300,7 +307,7 @@ const jobsIn = (
       nextOffset: Math.min(head?.nextOffset ?? 0, end),
       chunks: Array.from(chunks, ([index, jobs]) => ({
         index,
-        jobs: encodeJobs(decodeJobs({ index, jobs }).filter(({ offset }) => offset < end)),
+        jobs: encodeRestored(decodeJobs({ index, jobs }).filter(({ offset }) => offset < end)),
       })),
     };
   });
@@ -316,6 +323,6 @@ function replacing(
   const place = [image.queues.get(queue)?.queueId, topicByName(image, topic)?.topicId, partition];
   const stale = new Set(live.queues.get(place.join('/'))?.chunks.keys());
   for (const { index } of jobs.chunks) stale.delete(index);
-  const emptied = Array.from(stale, (index) => ({ index, jobs: encodeJobs([]) }));
+  const emptied = Array.from(stale, (index) => ({ index, jobs: encodeRestored([]) }));
   return { ...jobs, chunks: [...jobs.chunks, ...emptied] };
 }

@@ -5,7 +5,7 @@ import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import { historyOf, sharedEnd } from '../../queue/epoch-history.ts';
 import type { Chunk } from '../../queue/job-chunks.ts';
-import { type JobChanges, PartitionJobs, type Stored } from '../../queue/partition-jobs.ts';
+import { type JobChanges, PartitionJobs } from '../../queue/partition-jobs.ts';
 import { weighChunks } from '../../queue/weights.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { QueueLeader } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
@@ -98,9 +98,9 @@ export class SavedJobs {
   }
 
   /** Stores all changes so far, and returns them. Only one call may be under way. */
-  async save(stored: Stored): Promise<JobChanges> {
+  async save(hasErrors: boolean): Promise<JobChanges> {
     const jobs = this.#jobs!;
-    const changes = jobs.takeChanges(stored);
+    const changes = jobs.takeChanges({ hasErrors });
     const { nextOffset, chunks } = changes;
     const epochs = historyOf(this.#log.leaderEpochs.entries, nextOffset);
     const request = {
@@ -111,8 +111,8 @@ export class SavedJobs {
     };
     try {
       const coordinator = await this.#deps.coordinatorOf(this.#leader.queueId);
-      const { freeBytes = Infinity } = await coordinator.saveQueueState(request);
-      this.#deps.memory.coordinatorFreeBytes = freeBytes;
+      const { freeBytes } = await coordinator.saveQueueState(request);
+      this.#deps.memory.coordinatorFreeBytes = freeBytes!;
     } catch (error) {
       jobs.restore(changes);
       throw error;

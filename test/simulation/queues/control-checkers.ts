@@ -42,8 +42,6 @@ export const CONTROL_CHECKERS: Readonly<Record<string, Checker>> = {
   'a dropped job does not begin': droppedJobsDoNotBegin,
   'a list has unfinished jobs and their errors': listsAreTrue,
   'a reply belongs to its request': repliesBelong,
-  'released nodes can read the states': ({ formats, level }) =>
-    [...formats].flatMap((format) => (format > 1 ? `format ${format} at level ${level}` : [])),
 };
 
 /**
@@ -181,7 +179,7 @@ function* listsAreTrue(history: QueueHistory): Iterable<string> {
     if (history.dropJobs.some((drop) => reaches(drop, job) && knew(drop.host, drop.confirmedStep)))
       yield `${idOf(job)} is listed after it was dropped`;
     const failed = own.findLast(({ outcome }) => outcome!.type === AcknowledgeType.retry);
-    if (failed && (failures < failed.attempt || (lastError === '' && history.level >= 6)))
+    if (failed && (failures < failed.attempt || lastError === ''))
       yield `${idOf(job)} is listed without the failure of attempt ${failed.attempt}`;
     if (lastError && !all.some((each) => each.attempt === failures && explains(each, lastError)))
       yield `${idOf(job)} is listed with an error that attempt ${failures} never had: ${lastError}`;

@@ -6,7 +6,7 @@ const OPTIONS = { timeoutMs: 5_000 };
 const STATES = [undefined, 'waiting', 'running', 'retrying', 'retrying'] as const;
 
 /** Lists jobs, and retries or drops some. */
-export async function steerJobs(scene: Scene, admin: Admin, history: QueueHistory): Promise<void> {
+export async function steerJobs(scene: Scene, admin: Admin): Promise<void> {
   const random = scene.random.fork('steering');
   const steer = async (): Promise<unknown> => {
     const { jobs } = await admin.listJobs(QUEUE, {
@@ -19,7 +19,7 @@ export async function steerJobs(scene: Scene, admin: Admin, history: QueueHistor
     const ids = jobs
       .filter(({ id }) => id.startsWith(`${TOPIC}/`) && random.chance(4 / jobs.length))
       .map(({ id }) => id);
-    if (history.level >= 6 && random.chance(0.6)) return admin.dropJobs(QUEUE, { ids }, OPTIONS);
+    if (random.chance(0.6)) return admin.dropJobs(QUEUE, { ids }, OPTIONS);
     return admin.retryJobs(QUEUE, random.chance(0.2) ? { all: true } : { ids }, OPTIONS);
   };
   while (!scene.isOver()) {

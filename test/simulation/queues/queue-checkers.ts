@@ -72,7 +72,6 @@ export function countsOf(history: QueueHistory): [string, number][] {
     ['jobs under limits per key', count(() => history.rules.perKey)],
     ['jobs under a concurrency', count(() => history.rules.concurrency)],
     ['jobs of a lower priority', count(({ isRedriven }) => isRedriven && history.rules.priorities)],
-    ['jobs at metadata.version 5', count(() => history.level === 5)],
     ['listed jobs with an error', history.listed.filter(({ lastError }) => lastError).length],
     ['results of requests', history.replies.filter(({ result }) => result).length],
     ['failures of requests', history.replies.filter(({ error }) => error).length],

@@ -136,8 +136,6 @@ export interface QueueRules {
 /** What became of the jobs of one seed. */
 export class QueueHistory {
   readonly rules: QueueRules;
-  /** The cluster's `metadata.version`. */
-  readonly level: number;
   /** By value. */
   readonly jobs = new Map<string, SentJob>();
   /** In the order in which brokers sent them. */
@@ -149,8 +147,6 @@ export class QueueHistory {
   readonly retryJobs: Steering[] = [];
   readonly listed: ListedJob[] = [];
   readonly replies: Reply[] = [];
-  /** Those of the chunks that leaders have saved below level 6. */
-  readonly formats = new Set<number>();
   /** From each of these steps on, how far the brokers' times were ahead of the true one. */
   readonly skews: { step: number; leastMs: number; mostMs: number }[] = [];
   /** All that anybody has read, by their offset among the dead letters. */
@@ -164,9 +160,8 @@ export class QueueHistory {
   readonly counts = new Map<string, number>();
   #steps = 0;
 
-  constructor(rules: QueueRules, level: number) {
+  constructor(rules: QueueRules) {
     this.rules = rules;
-    this.level = level;
   }
 
   /** A program begins a job. */

@@ -78,31 +78,27 @@ export class QueueLoad implements ClusterLoad {
   #working: Promise<unknown> | undefined;
   #client: Client | undefined;
 
-  /** @param level the cluster's `metadata.version` */
-  constructor(world: ClusterWorld, level: number, limitsKeys: boolean) {
+  constructor(world: ClusterWorld, limitsKeys: boolean) {
     const ofKeys = world.scene.random.fork('limits per key');
     const random = world.scene.random.fork('queue');
     this.#world = world;
     this.#scene = world.scene;
-    this.#history = new QueueHistory(
-      {
-        attempts: random.pick([1, 2, 3, 5]),
-        backoff: { firstMs: random.pick([0, 50, 400]), maxMs: 1_000 },
-        lockMs: random.pick([1_000, 3_000]),
-        order: random.pick(['key', 'none']),
-        filter: random.chance(0.5) ? { headers: { for: 'us' } } : {},
-        ...(level >= 6 && random.chance(0.15) && { rate: { jobs: 60, perMs: 1_000 } }),
-        ...(level >= 6 && random.chance(0.2) && { concurrency: random.pick([6, 12]) }),
-        ...(level >= 6 && random.chance(0.4) && { priorities: { [TOPIC]: 1 } }),
-        ...(limitsKeys && {
-          perKey: {
-            concurrency: ofKeys.pick([null, 1, 2]),
-            rate: ofKeys.chance(0.6) ? { jobs: 4, perMs: 1_000, burst: ofKeys.pick([1, 3]) } : null,
-          },
-        }),
-      },
-      level,
-    );
+    this.#history = new QueueHistory({
+      attempts: random.pick([1, 2, 3, 5]),
+      backoff: { firstMs: random.pick([0, 50, 400]), maxMs: 1_000 },
+      lockMs: random.pick([1_000, 3_000]),
+      order: random.pick(['key', 'none']),
+      filter: random.chance(0.5) ? { headers: { for: 'us' } } : {},
+      ...(random.chance(0.15) && { rate: { jobs: 60, perMs: 1_000 } }),
+      ...(random.chance(0.2) && { concurrency: random.pick([6, 12]) }),
+      ...(random.chance(0.4) && { priorities: { [TOPIC]: 1 } }),
+      ...(limitsKeys && {
+        perKey: {
+          concurrency: ofKeys.pick([null, 1, 2]),
+          rate: ofKeys.chance(0.6) ? { jobs: 4, perMs: 1_000, burst: ofKeys.pick([1, 3]) } : null,
+        },
+      }),
+    });
     this.#has = (part) => world.scene.random.fork(`has ${part}`).chance(SHARES[part]);
     this.#workers = WORKER_HOSTS.map(
       (host, at) => new WorkerMachine(host, world, this.#history, at < 2 && this.#has('shares')),
@@ -144,38 +140,28 @@ export class QueueLoad implements ClusterLoad {
       ),
     );
     const [scene, history, admin] = [this.#scene, this.#history, this.#client.admin()];
-    const isNew = history.level >= 6;
     await Promise.all([
       ...['a', 'b'].map((name) => this.#until(`producer ${name}`, this.#produce(name))),
-      ...(isNew ? ['a', 'b'] : ['a']).map((name) =>
-        this.#until(`the redrives of ${name}`, this.#redrive(name)),
-      ),
+      ...['a', 'b'].map((name) => this.#until(`the redrives of ${name}`, this.#redrive(name))),
       this.#until('compacting the states', this.#compactStates()),
       this.#has('requests') && this.#until('the requests', this.#request()),
-      this.#has('steering') && this.#until('the steering', steerJobs(scene, admin, history)),
-      isNew &&
-        this.#has('alterations') &&
-        this.#until('the alterations', alterQueue(scene, admin, history)),
+      this.#has('steering') && this.#until('the steering', steerJobs(scene, admin)),
+      this.#has('alterations') && this.#until('the alterations', alterQueue(scene, admin, history)),
     ]);
   }
 
   async readAll(): Promise<void> {
-    const isNew = this.#history.level >= 6;
     const admin = this.#client!.admin();
     // A pause whose call has timed out may have come after its resume.
-    if (isNew) await answered(this.#scene, (options) => admin.resumeQueue(QUEUE, options));
+    await answered(this.#scene, (options) => admin.resumeQueue(QUEUE, options));
     this.#outrunJumps();
     await this.#drain();
     for (const worker of this.#workers) worker.stop();
     await this.#until('the workers', this.#working!);
-    if (isNew && this.#has('handover')) await this.#until('the handover', this.#changeLeader());
+    if (this.#has('handover')) await this.#until('the handover', this.#changeLeader());
     await this.#until('retention', this.#untilAllIsDeleted());
-    this.#history.lastLetters = await this.#until(
-      'the dead letters',
-      isNew ? this.#listLetters() : this.#readLetters(),
-    );
-    if (isNew)
-      this.#history.redrivenLetters = await this.#until('the redriven jobs', this.#readRedriven());
+    this.#history.lastLetters = await this.#until('the dead letters', this.#listLetters());
+    this.#history.redrivenLetters = await this.#until('the redriven jobs', this.#readRedriven());
     await this.#client!.close();
   }
 
@@ -300,7 +286,7 @@ export class QueueLoad implements ClusterLoad {
       const options = { timeoutMs: random.pick([500, 10_000]) };
       const admin = this.#client!.admin();
       try {
-        const chooses = this.#history.level >= 6 && random.chance(0.5);
+        const chooses = random.chance(0.5);
         const page = chooses ? await admin.listDeadLetters(QUEUE, options) : undefined;
         const choice = page
           ? { ids: page.letters.filter(() => random.chance(0.5)).map(({ id }) => id) }

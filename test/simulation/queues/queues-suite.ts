@@ -1,4 +1,3 @@
-import { NEWEST_LEVEL, supportedFeatures } from '../../../src/model/features.ts';
 import { type ClusterPlan, drawPlan, stretched } from '../cluster/cluster-plan.ts';
 import { clusterSuite } from '../cluster/cluster-suite.ts';
 import { ALL_FAULTS, ClusterTotals } from '../cluster/cluster-totals.ts';
@@ -32,7 +31,6 @@ const NEEDED = [
   'jobs under limits per key',
   'jobs under a concurrency',
   'jobs of a lower priority',
-  'jobs at metadata.version 5',
   'listed jobs with an error',
   'jobs of dropJobs',
   'jobs of retryJobs',
@@ -53,15 +51,6 @@ export const queuesSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   name: 'queues',
   makeTotals: () => new ClusterTotals(NEEDED),
   drawPlan: (seed) => withTinyBudgets(stretched(drawPlan(seed), RANGE)),
-  async runPlan(plan, print) {
-    const level = plan.seed % 8 === 5 ? 5 : NEWEST_LEVEL;
-    const limitsKeys = level >= 7 && plan.seed % 3 === 0;
-    // A new cluster begins at the highest level that its nodes know.
-    Object.assign(supportedFeatures[0]!, { max: level });
-    try {
-      return await runPlan(plan, print, (world) => new QueueLoad(world, level, limitsKeys));
-    } finally {
-      Object.assign(supportedFeatures[0]!, { max: NEWEST_LEVEL });
-    }
-  },
+  runPlan: (plan, print) =>
+    runPlan(plan, print, (world) => new QueueLoad(world, plan.seed % 3 === 0)),
 };

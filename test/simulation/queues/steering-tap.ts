@@ -1,4 +1,3 @@
-import { queuePeerMethods } from '../../../src/broker/peers/peer-services.ts';
 import { jobMethods } from '../../../src/rpc/api/services.ts';
 import type { Method } from '../../../src/rpc/method.ts';
 import type { ServerHandlers } from '../../../src/rpc/transport.ts';
@@ -59,10 +58,5 @@ export function tapSteering(
         });
     };
   });
-  if (history.level < 6)
-    tap(queuePeerMethods.saveQueueState, ({ progress }) => {
-      for (const { jobs } of progress!.chunks) if (jobs.length > 0) history.formats.add(jobs[0]!);
-      return undefined;
-    });
   return unary;
 }

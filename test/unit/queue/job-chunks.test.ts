@@ -35,16 +35,12 @@ const details = fc.record({
   drops: byOffset(fc.record({ offset, leaderEpoch: fc.integer({ min: -1 }) })),
 });
 
-/** The cursor of records without a key makes it 3. */
-const formatOf = (jobs, usual: number) =>
-  jobs.some(({ keyHash, blocksOthers }) => blocksOthers && keyHash === 0) ? 3 : usual;
-
-test('format 2 keeps jobs and drops, and errors only if it may', () => {
+test('a chunk keeps jobs and drops, and errors only if it may', () => {
   fc.assert(
     fc.property(byOffset(job), details, (jobs, { hasErrors, drops }) => {
       const withHoles = jobs.flatMap((each) => [undefined, each]);
       const bytes = encodeJobs(withHoles, { hasErrors, drops });
-      expect(bytes[0]).toBe(jobs.length + drops.length === 0 ? undefined : formatOf(jobs, 2));
+      expect(bytes[0]).toBe(jobs.length + drops.length === 0 ? undefined : 3);
       expect(decodeChunk({ index: INDEX, jobs: bytes })).toEqual({
         drops,
         jobs: jobs.map((each) => ({
@@ -56,17 +52,25 @@ test('format 2 keeps jobs and drops, and errors only if it may', () => {
   );
 });
 
-test('format 1 has none of the details', () => {
-  const none = { waitMs: 0, lastError: '', lockId: 0, startedKeyHash: undefined };
-  fc.assert(
-    fc.property(byOffset(job), (jobs) => {
-      const bytes = encodeJobs(jobs);
-      expect(bytes[0]).toBe(jobs.length === 0 ? undefined : formatOf(jobs, 1));
-      expect(decodeChunk({ index: INDEX, jobs: bytes })).toEqual({
-        drops: [],
-        jobs: jobs.map((each) => ({ ...each, ...none })),
-      });
-    }),
+const OLD_JOBS = [
+  { ...newJob(769, 7), failures: 2, dueMs: 1_000, blocksOthers: true },
+  { ...newJob(770, undefined), fatalError: 'bad' },
+];
+const decodeHex = (hex: string) => decodeChunk({ index: INDEX, jobs: Buffer.from(hex, 'hex') });
+
+test('a stored chunk of format 1 is read', () => {
+  expect(decodeHex('010104d00f010200000000000000070200000662616400')).toEqual({
+    jobs: OLD_JOBS,
+    drops: [],
+  });
+});
+
+test('a stored chunk of format 2 is read', () => {
+  expect(decodeHex('020103080104d00f012e0000000000000007e80704646f776e120200000662616400')).toEqual(
+    {
+      jobs: [{ ...OLD_JOBS[0], waitMs: 500, lastError: 'down', lockId: 9 }, OLD_JOBS[1]],
+      drops: [{ offset: 771, leaderEpoch: 4 }],
+    },
   );
 });
 

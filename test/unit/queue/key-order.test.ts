@@ -46,7 +46,7 @@ function partition(log: number[]) {
     accept: withJob(finish),
     retry: withJob((job) => jobs.retry(job, '', 3, 0, 1)),
     save() {
-      saving ??= { changes: jobs.takeChanges('details and errors'), finished: finished.splice(0) };
+      saving ??= { changes: jobs.takeChanges({ hasErrors: true }), finished: finished.splice(0) };
     },
     commit() {
       if (saving === undefined) return;
@@ -108,7 +108,7 @@ test('100,000 records behind one key cost the stored state nothing', () => {
   const jobs = new PartitionJobs(0, []);
   const first = jobs.begin(0, 7);
   for (let offset = 1; offset <= 100_000; offset++) jobs.block(offset, 7);
-  const { chunks } = jobs.takeChanges('details and errors');
+  const { chunks } = jobs.takeChanges({ hasErrors: true });
   expect([chunks.length, chunks[0].jobs.length, jobs.blockedCount]).toEqual([1, 15, 100_000]);
   expect([jobs.dropBlocked(first, 1_000), jobs.dropBlocked(first, 1e9)]).toEqual([999, 99_000]);
 });

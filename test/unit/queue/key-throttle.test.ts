@@ -63,7 +63,7 @@ function partition(log: number[], limits, isOrdered: boolean) {
         from.takeAll(({ offset }) => offset % 5 === pick % 5).forEach(finish);
     },
     save() {
-      const changes = jobs.takeChanges('details');
+      const changes = jobs.takeChanges({ hasErrors: false });
       stored.nextOffset = changes.nextOffset;
       for (const chunk of changes.chunks) stored.chunks.set(chunk.index, chunk);
       jobs.confirm(changes);

@@ -50,9 +50,9 @@ test('a load gives what the last save knew, whichever saves were lost or late be
     for (const [what, number] of [...steps, ['save']]) {
       if (what === 'begin')
         unfinished.add(taken[taken.push(jobs.begin(jobs.nextOffset + number)) - 1]);
-      else if (what === 'save') stored.save(0, 1, ++serial, jobs.takeChanges('details and errors'));
+      else if (what === 'save') stored.save(0, 1, ++serial, jobs.takeChanges({ hasErrors: true }));
       else if (what === 'late')
-        jobs.restore(late[late.push([++serial, jobs.takeChanges('details and errors')]) - 1][1]);
+        jobs.restore(late[late.push([++serial, jobs.takeChanges({ hasErrors: true })]) - 1][1]);
       else if (taken.length > 0) {
         const [job] = taken.splice(number % taken.length, 1);
         if (what === 'finish') unfinished.delete(job) && jobs.finish(job);
@@ -88,9 +88,9 @@ test('a load fences every earlier writer', () => {
 test('a save has only the chunks that have changed', () => {
   const jobs = new PartitionJobs(0, []);
   for (let offset = 0; offset < 50_000; offset++) jobs.retry(jobs.begin(offset), '', 5, 0, 1e12);
-  jobs.takeChanges('details and errors');
+  jobs.takeChanges({ hasErrors: true });
   jobs.finish(jobs.begin(60_000));
-  expect(jobs.takeChanges('details and errors').chunks).toEqual([
+  expect(jobs.takeChanges({ hasErrors: true }).chunks).toEqual([
     { index: 234, jobs: new Uint8Array(0) },
   ]);
 });
@@ -98,13 +98,13 @@ test('a save has only the chunks that have changed', () => {
 test('the state is cut where the logs part', () => {
   const before = new PartitionJobs(0, []);
   for (const offset of [3, 9, 600]) before.begin(offset);
-  const jobs = new PartitionJobs(9, before.takeChanges('details and errors').chunks);
+  const jobs = new PartitionJobs(9, before.takeChanges({ hasErrors: true }).chunks);
   expect([jobs.nextOffset, jobs.waiting.takeDue(0, 9).map(({ offset }) => offset)]).toEqual([
     9,
     [3],
   ]);
   expect(
-    jobs.takeChanges('details and errors').chunks.map((chunk) => decodeJobs(chunk).length),
+    jobs.takeChanges({ hasErrors: true }).chunks.map((chunk) => decodeJobs(chunk).length),
   ).toEqual([1, 0]);
 });
 
@@ -114,6 +114,6 @@ test('the next leader does not take a job that has failed for a running one', ()
   jobs.lock(failed, 7);
   jobs.lock(running, 8);
   jobs.retry(failed, 'no', 3, 0, 100);
-  const { nextOffset, chunks } = jobs.takeChanges('details and errors');
+  const { nextOffset, chunks } = jobs.takeChanges({ hasErrors: true });
   expect(new PartitionJobs(nextOffset, chunks).locked).toMatchObject([{ offset: 1 }]);
 });

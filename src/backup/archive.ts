@@ -8,13 +8,10 @@ import {
   type Chunk,
   type ChunkFacts,
   chunkName,
-  chunksOf,
   countOf,
   type Entry,
   type EntryLists,
-  type Format,
   fileName,
-  inlineChunks,
   isPage,
   type KeyNote,
   type Manifest,
@@ -104,9 +101,7 @@ export class Archive {
 
   /** From now on the backup counts. */
   async complete(manifest: Manifest): Promise<void> {
-    const chunks = manifest.topics.flatMap(({ partitions }) => partitions.flatMap(chunksOf));
-    const format = formatOf(chunks, manifest.isContinuous);
-    await this.store.put(manifestName(manifest.id), seal(manifest, format));
+    await this.store.put(manifestName(manifest.id), seal(manifest));
   }
 
   async unfinished(writer: Writer): Promise<Unfinished | undefined> {
@@ -118,8 +113,7 @@ export class Archive {
   }
 
   saveUnfinished(writer: Writer, unfinished: Unfinished): Promise<void> {
-    const format = formatOf(Object.values(unfinished.copies).flatMap(({ chunks }) => chunks));
-    return this.store.put(unfinishedName(writer), seal(unfinished, format));
+    return this.store.put(unfinishedName(writer), seal(unfinished));
   }
 
   removeUnfinished(writer: Writer): Promise<void> {
@@ -140,7 +134,7 @@ export class Archive {
   async writePage(folder: string, id: string, entries: readonly Entry[]): Promise<Page> {
     const content = { page: id, entries };
     const page = pageOf(content);
-    await this.store.put(fileName(folder, page), seal(content, 3));
+    await this.store.put(fileName(folder, page), seal(content));
     return page;
   }
 
@@ -227,12 +221,6 @@ export class Archive {
     if (bytes === undefined) throw new DamageError(name, 'is missing');
     return bytes;
   }
-}
-
-/** The lowest that fits, so that an older version can restore a backup from before an upgrade. */
-function formatOf(entries: readonly Entry[], isContinuous = false): Format {
-  if (entries.some(isPage)) return 3;
-  return isContinuous || inlineChunks(entries).some(({ pack }) => pack) ? 2 : 1;
 }
 
 const asDamage =

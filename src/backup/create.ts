@@ -29,8 +29,6 @@ const CATCHING_UP = 0.9;
 const MAX_FINISH_MS = 5 * 60_000;
 /** The clocks of the machines that make backups may differ, but not by so much. */
 const MAX_SKEW_MS = 30 * 60_000;
-/** How far an id may follow one that lies in the future. */
-const MAX_STEP_MS = 1_000;
 
 export type { BackupDeps };
 
@@ -211,14 +209,8 @@ async function copyAndComplete(
   return manifest;
 }
 
-function nextIdMs({ cluster }: BackupDeps, { series }: Job, cut: Cut, newest: Newest): number {
-  const lastMs = newest.lastId === undefined ? 0 : timeOf(newest.lastId);
-  // With longer steps, the ids of frequent backups would stay ahead of the clock for good.
-  const maxStepMs = series ? Math.min(MAX_STEP_MS, Math.ceil(series.everyMs / 4)) : MAX_STEP_MS;
-  // Older versions claim no ids. With a fixed step, one of theirs might get the same.
-  const stepMs = lastMs > cut.timeMs ? 1 + (cluster.env.random.uint32() % maxStepMs) : 1;
-  return Math.max(cut.timeMs, lastMs + stepMs);
-}
+const nextIdMs = ({ timeMs }: Cut, { lastId }: Newest): number =>
+  lastId === undefined ? timeMs : Math.max(timeMs, timeOf(lastId) + 1);
 
 /**
  * Copies in rounds until no other backup has ended during one. That backup may show a later moment,
@@ -247,7 +239,7 @@ async function catchUp(
       // With a listing of a long history in each round, no backup would ever catch up.
       if (!deps.archive.isLong(entriesOf(topics))) await checkFiles(deps.archive, topics);
     }
-    const id = await claim.take(nextIdMs(deps, job, copied.cut, before));
+    const id = await claim.take(nextIdMs(copied.cut, before));
     const newest = await newestOf(deps, job, before.manifest, before.lastId);
     // A backup on an older base would bring back the files that a --full has just replaced.
     if (job.writer !== 'full' && generationOf(base) < generationOf(newest)) return undefined;

@@ -52,7 +52,7 @@ export class EncryptedStore implements Store {
     const own = this.#key.hashes[0]!;
     if (this.#noted.at(-1) !== own) {
       const noted = [...this.#noted.filter((each) => each !== own), own];
-      await this.#store.put(NOTE, seal({ keyHash: noted.join() }, 2), signal);
+      await this.#store.put(NOTE, seal({ keyHash: noted.join() }), signal);
       this.#noted = noted;
     }
     await this.#encrypted.put(name, bytes, signal);

@@ -6,10 +6,10 @@ import { DamageError } from '../object-store/store.ts';
 import { MismatchError } from './errors.ts';
 
 /**
- * The version of a file. 2 is compressed, and may name packs. 3 may name pages, too. A reader
- * refuses a higher one.
+ * The version of a file. A reader refuses a higher one. Releases up to 0.5.0 also stored format 2,
+ * which names no pages, and format 1, which names no packs either and is not compressed.
  */
-export type Format = 1 | 2 | 3;
+const FORMAT = 3;
 
 export const CHUNK_BYTES: number = 8 * 1024 * 1024;
 export const PACKS = 'data/packs/';
@@ -80,7 +80,7 @@ export interface PartitionCopy {
   readonly leaderEpoch: number;
   /** The chunks need no tombstone before this offset that they lack. */
   readonly tombstonesSeenTo: number;
-  /** The chunks have every tombstone from this offset on. Missing if an older version began them. */
+  /** The chunks have every tombstone from this offset on. Old backups may lack it. */
   readonly tombstonesFrom?: number | undefined;
   /**
    * The chunks may lack records that compaction had removed in favour of records before this
@@ -137,7 +137,7 @@ export interface Manifest {
   readonly topics: readonly TopicBackup[];
   /** The topics that the cluster had, and that `--exclude` left out. */
   readonly excluded?: readonly Pick<TopicBackup, 'name' | 'topicId'>[];
-  /** The encryption keys that its files may need. Versions before 0.4 did not record them. */
+  /** The encryption keys that its files may need. Backups from before 0.4.0 do not name them. */
   readonly keyIds?: readonly string[];
   /** Set if `--every` made it. Only such a backup is thinned out. */
   readonly isContinuous?: true;
@@ -238,13 +238,9 @@ export const entriesIn = (copies: Iterable<[string, PartitionCopy]>): EntryLists
 /** The checksum covers the format, too, so that damage does not pass for a newer version. */
 const SEAL = /^\{"sha256":"([\da-f]{64})",(.*)\}\n$/s;
 
-export function seal(
-  content: Manifest | Unfinished | KeyNote | PageContent,
-  format: Format,
-): Uint8Array {
-  const body =
-    format === 1 ? content : { gzip: gzipSync(JSON.stringify(content)).toString('base64') };
-  const fields = JSON.stringify({ format, ...body }).slice(1, -1);
+export function seal(content: Manifest | Unfinished | KeyNote | PageContent): Uint8Array {
+  const gzip = gzipSync(JSON.stringify(content)).toString('base64');
+  const fields = JSON.stringify({ format: FORMAT, gzip }).slice(1, -1);
   return Buffer.from(`{"sha256":"${hash('sha256', fields)}",${fields}}\n`);
 }
 
@@ -255,7 +251,7 @@ export function unseal<T>(name: string, bytes: Uint8Array): T {
   if (sum !== hash('sha256', fields)) throw new DamageError(name, 'fails its checksum');
   const { format, ...content } = JSON.parse(`{${fields}}`);
   if (format === 1) return content;
-  if (format === 2 || format === 3)
+  if (format === 2 || format === FORMAT)
     return JSON.parse(gunzipSync(Buffer.from(content.gzip, 'base64')).toString());
   throw new MismatchError(`${name} has format ${format}, which takes a newer version of varve`);
 }

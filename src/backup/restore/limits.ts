@@ -78,7 +78,7 @@ export async function limitsAt(
   return { limits, mayBeTorn };
 }
 
-/** Earlier releases stored transactional batches without markers, which count as plain records. */
+/** Transactional batches from below metadata.version 5 have no markers, and are plain records. */
 async function visitParts(
   archive: Archive,
   history: History,

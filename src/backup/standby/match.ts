@@ -30,11 +30,7 @@ export const wantedTopics = (
 ): WantedTopic[] =>
   topics.map((topic) => ({
     ...topic,
-    configs: withGivenConfigs(
-      snapshot.image,
-      originalConfigs(topic.backup, manifest, snapshot),
-      options.configs,
-    ),
+    configs: withGivenConfigs(originalConfigs(topic.backup, manifest, snapshot), options.configs),
     replicationFactor: options.replicationFactor ?? topic.backup.replicationFactor,
   }));
 

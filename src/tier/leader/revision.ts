@@ -89,7 +89,7 @@ export class Revision {
    * @param allEpochs those of the log
    * @param writerEpoch lets a restore from the bucket recognize the root of a deposed leader
    */
-  async finish(allEpochs: readonly EpochStart[], writerEpoch?: number): Promise<RootSummary> {
+  async finish(allEpochs: readonly EpochStart[], writerEpoch: number): Promise<RootSummary> {
     const { startOffset, erasureSinceMs, pages } = this.root;
     const endOffset = endOf(this.root);
     const epochs = allEpochs.filter((each) => pages.length > 0 && each.startOffset < endOffset);

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { StaleError } from '../../../src/backup/cluster.ts';
 import { createBackup } from '../../../src/backup/create.ts';
 import { takeCut } from '../../../src/backup/cut.ts';
 import { inBackup } from '../../../src/backup/restore/progress.ts';
@@ -68,7 +69,7 @@ test.for(['exact', 'loose'])(
       }
     })();
     const pipeline = client.pipeline(
-      { group: 'pipeline', topics: ['in'], commitEveryMs: 10, ...strings },
+      { group: 'pipeline', topics: ['in'], commitIntervalMs: 10, ...strings },
       ({ value }, out) => {
         for (const partition of PARTITIONS) out.send({ topic: 'out', partition, value });
       },
@@ -107,14 +108,15 @@ test.for(['exact', 'loose'])(
   },
 );
 
-/** For a loose cut the command sees the level of the last release. */
+/** For a loose cut no broker can fix a moment. */
 function depsOf(world: BackupWorld, kind: string) {
   const deps = world.depsOf(world.client);
-  const snapshot = deps.cluster.snapshot.bind(deps.cluster);
-  const features = new Map([['metadata.version', 5]]);
+  const call = deps.cluster.call.bind(deps.cluster);
   if (kind === 'loose')
-    deps.cluster.snapshot = () =>
-      snapshot().then((real) => ({ ...real, image: { ...real.image, features } }));
+    deps.cluster.call = (nodeId, method, ...rest) =>
+      method === backupMethods.takeCut
+        ? Promise.reject(new StaleError('the cut is void'))
+        : call(nodeId, method, ...rest);
   return deps;
 }
 

@@ -14,10 +14,10 @@ test.for([
   ['a later leader, whose revisions were set back', root(3, 1, 10, 1e6), root(9, 1, 20, 1)],
   ['a later revision that has dropped a lost chunk', root(6, 1, 10, 1), root(5, 1, 20, 1)],
   ['the longer of two attempts', root(5, 1, 20, 1), root(5, 1, 10, 1)],
-  ['a leader after the upgrade', root(5, 0, 10, 1), root(5, 0, 20)],
-  ['a released leader after an unclean election', root(5, 2, 10), root(5, 1, 20)],
-  ['a released leader that has committed twice', root(6, 0, 10), root(5, 1, 20)],
-  ['a released leader after a recovery of the quorum', root(3, 1e6, 10), root(9, 1, 20)],
+  ['a leader that names its epoch', root(5, 0, 10, 1), root(5, 0, 20)],
+  ['a leader without an epoch after an unclean election', root(5, 2, 10), root(5, 1, 20)],
+  ['a leader without an epoch that has committed twice', root(6, 0, 10), root(5, 1, 20)],
+  ['a leader without an epoch after a recovery of the quorum', root(3, 1e6, 10), root(9, 1, 20)],
 ] as const)('the root of %s wins', ([, winner, loser]) => {
   expect(newestFirst(winner, loser)).toBeLessThan(0);
   expect(newestFirst(loser, winner)).toBeGreaterThan(0);

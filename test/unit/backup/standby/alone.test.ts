@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { promoteFromStandby } from '../../../../src/backup/restore.ts';
-import { dumpMetadata } from '../../../../src/broker/backup/dump-metadata.ts';
 import { large, strings, TINY_PAGES } from '../backup-world.ts';
 import { drain } from '../restore/readers.ts';
 import { beforeCalls, imageOf, startFollower, twoSites } from './two-sites.ts';
@@ -111,7 +110,7 @@ test('the kept files do not grow with the backups that have passed', async () =>
   expect(logEndOffset - logStartOffset).toBeLessThan(logEndOffset / 3);
 });
 
-test('no client reads the kept files, and an older command does not see them', async () => {
+test('no client reads the kept files', async () => {
   const { standby, sync } = await busySites();
   await sync();
   const consumer = standby.client.consumer({
@@ -121,9 +120,6 @@ test('no client reads the kept files, and an older command does not see them', a
     requestTimeoutMs: 2_000,
   });
   await expect(standby.run(Array.fromAsync(consumer))).rejects.toThrow('is closed');
-  const isShown = (level) =>
-    Buffer.concat(dumpMetadata(imageOf(standby), level)).includes('__standby_files');
-  expect([7, 8].map(isShown)).toEqual([false, true]);
 });
 
 test('a standby whose files were deleted says so, and its follower keeps them again', async () => {

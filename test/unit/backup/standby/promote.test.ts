@@ -1,7 +1,6 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { createBackup } from '../../../../src/backup/create.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
-import { NEWEST_LEVEL, supportedFeatures } from '../../../../src/model/features.ts';
 import { large, strings } from '../backup-world.ts';
 import { drain } from '../restore/readers.ts';
 import {
@@ -120,15 +119,9 @@ test.for(['the last applied backup', 'the newest backup'])(
   },
 );
 
-test.for([
-  ['t', NEWEST_LEVEL],
-  ['__consumer_offsets', NEWEST_LEVEL],
-  // Such a standby keeps no files, which would check them.
-  ['__consumer_offsets', 7],
-])(
-  'a backup that lacks a file of %s is not begun at level %i, so the one before can be promoted',
-  async ([name, level]) => {
-    using _ = vi.spyOn(supportedFeatures[0], 'max', 'get').mockReturnValue(level);
+test.for(['t', '__consumer_offsets'])(
+  'a backup that lacks a file of %s is not begun, so the one before can be promoted',
+  async (name) => {
     const { original, standby, store, write, follow, first, promote } = await followed();
     const old = new Set(store.dataFiles);
     await original.run(original.admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));

@@ -108,14 +108,10 @@ test('no other restore takes over the topics of an interrupted promotion', async
   await kill(Number.POSITIVE_INFINITY);
   const { cluster } = standby.depsOf(standby.client);
   const topicIds = topicsOf(standby).map(({ topicId }) => topicId);
-  const dumpAsReleased = () =>
-    standby.run(cluster.callAny(backupMethods.dumpMetadata, { maxLevel: 6 }));
   await expect(standby.restore({ topic: 't' })).rejects.toThrow('promote it first');
-  await expect(dumpAsReleased()).rejects.toThrow('version 0.4');
   await expect(
     standby.run(cluster.callAny(backupMethods.finishRestore, { topicIds })),
   ).rejects.toThrow('only its promotion');
   await standby.restore();
   expect(await standby.read('t')).toEqual(['0:k=1']);
-  await dumpAsReleased();
 });

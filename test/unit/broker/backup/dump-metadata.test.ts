@@ -1,14 +1,30 @@
 import { expect, test } from 'vitest';
 import { dumpMetadata } from '../../../../src/broker/backup/dump-metadata.ts';
-import { topicByName } from '../../../../src/metadata/image.ts';
+import { emptyImage, replayAll, topicByName } from '../../../../src/metadata/image.ts';
+import { decodeMetadataRecord } from '../../../../src/metadata/metadata-record-codec.ts';
+import { LOWEST_LEVEL, METADATA_VERSION, NEWEST_LEVEL } from '../../../../src/model/features.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 
-test('a command from before witness.wait.ms does not get it, as its restore would refuse it', () => {
+function dumpedFor(maxLevel: number) {
   const cluster = ClusterMetadata.formed();
   cluster.register(1, 'first');
   cluster.topic('t', [1]);
   const { topicId } = topicByName(cluster.image, 't');
   cluster.write([{ type: 'topic-config', topicId, key: 'witness.wait.ms', value: '1000' }]);
-  const hasIt = (level) => Buffer.concat(dumpMetadata(cluster.image, level)).includes('witness');
-  expect([7, 8].map(hasIt)).toEqual([false, true]);
+  const records = dumpMetadata(cluster.image, maxLevel).map(decodeMetadataRecord);
+  return replayAll(emptyImage, records, cluster.image.position - 1);
+}
+
+test.for([
+  [LOWEST_LEVEL, LOWEST_LEVEL],
+  [NEWEST_LEVEL, NEWEST_LEVEL],
+  [NEWEST_LEVEL + 1, NEWEST_LEVEL],
+])('a command that reads up to level %i gets the topics at level %i', ([maxLevel, level]) => {
+  const image = dumpedFor(maxLevel);
+  expect(image.features.get(METADATA_VERSION)).toBe(level);
+  expect(topicByName(image, 't').configs.get('witness.wait.ms')).toBe('1000');
+});
+
+test.for([0, LOWEST_LEVEL - 1])('a command with max_level %i is told to update', (maxLevel) => {
+  expect(() => dumpedFor(maxLevel)).toThrow('update the command');
 });

@@ -1,7 +1,7 @@
 import { nextCronTime } from '../codec/cron.ts';
 import { ruleMistake } from '../codec/schedule-input.ts';
 import { ID_HEADER, LATEST_HEADER, TICK_HEADER } from '../records/tick-headers.ts';
-import { MAX_SCHEDULE_MS, MIN_EVERY_MS, repeatDelayMs } from '../rpc/api/schedule-service.ts';
+import { MAX_SCHEDULE_MS, MIN_EVERY_MS } from '../rpc/api/schedule-service.ts';
 import type { Repeat, ScheduleEntry } from '../rpc/generated/varve/v1/schedule.ts';
 import { type Body, type Rule, ruleOf, TICK_DIGITS, tickText } from './stored-records.ts';
 
@@ -53,9 +53,8 @@ export function firstTick(
 }
 
 function faultOf({ atMs, delayMs }: ScheduleEntry, repeat: Repeat): string | null {
-  const { cron, timeZone, everyMs, latestOnly } = repeat;
-  if (delayMs !== repeatDelayMs(repeat))
-    return `with ${latestOnly ? 'latest_only' : 'repeat'}, delay_ms must be ${repeatDelayMs(repeat)}, so that older brokers refuse the entry; it is ${delayMs}`;
+  const { cron, timeZone, everyMs } = repeat;
+  if (delayMs > 0) return `delay_ms is ${delayMs}; with repeat, give the first tick as at_ms`;
   if (atMs < 0 || atMs >= END_MS) return `at_ms is ${atMs}; give 0, or a time before the year 2286`;
   if ((cron === '') === (everyMs === 0))
     return 'a repeat needs either cron or every_ms, and not both';

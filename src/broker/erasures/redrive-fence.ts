@@ -69,7 +69,7 @@ export class RedriveFence {
   #refusalAt(image: MetadataImage, cursor: RecordCursor): Refusal | null {
     const origin = originAt(cursor);
     const fence = origin && cursor.headers.findLast(({ key }) => key === FENCE_HEADER);
-    // Earlier versions of the client send none.
+    // Only the records of a redrive have one.
     if (origin === undefined || fence === undefined) return null;
     const isClosed = sourcesOf(image, origin).some(({ store }) => this.#isClosed(store));
     // The producer repeats a batch after this error.

@@ -17,10 +17,7 @@ export const TAKES_NO_OFFSETS: ProtocolError = {
 export const isClosed = (image: MetadataImage, topic: string): boolean =>
   topicState(topicByName(image, topic)) === 'restoring';
 
-/**
- * Whether only the command that fills a topic may commit the group's offsets. That cannot hold for
- * a restore: up to `metadata.version` 6, its commits look like those of any tool.
- */
+/** Whether only the import that fills a topic may commit the group's offsets. */
 export const isReserved = (
   state: GroupState,
   groupId: string,

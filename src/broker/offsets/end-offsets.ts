@@ -48,7 +48,7 @@ const PARTITIONS_A_CALL = 1_000;
 export interface OffsetRange {
   readonly start: number;
   readonly end: number;
-  /** Missing without `countFrom`, and from an older leader. */
+  /** Missing without `countFrom`. */
   readonly recordCount?: number;
 }
 
@@ -136,8 +136,8 @@ export async function clusterEndOffsets(
 
 const rangesOf = ({ offsets, startOffsets, recordCounts }: EndResponse): OffsetRange[] =>
   offsets.map((end, at) => {
-    const recordCount = recordCounts[at] ?? -1;
-    return { start: startOffsets[at] ?? 0, end, ...(recordCount >= 0 && { recordCount }) };
+    const recordCount = recordCounts[at]!;
+    return { start: startOffsets[at]!, end, ...(recordCount >= 0 && { recordCount }) };
   });
 
 /**
@@ -171,7 +171,7 @@ async function ask<Request, Response, Item>(
       if (answered.length < partitions.length) break;
     }
   } catch (error) {
-    // The broker is down, or runs a version without this call.
+    // The broker is down.
     if (!(error instanceof ApiError)) throw error;
   }
   return items;

@@ -102,7 +102,7 @@ export class UncleanElections {
       const name = partitionName({ topic, partition });
       const result = results.get(name);
       if (result && result.error?.error !== Errors.ELECTION_NOT_NEEDED) continue;
-      const detail = `${name} may still wait; ask again, when all its replicas in service respond and the controller has version 0.4.0 or later`;
+      const detail = `${name} may still wait; ask again, when all its replicas in service respond`;
       const error = refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
       results.set(name, { topic, partition, leader: state.leader, error });
     }

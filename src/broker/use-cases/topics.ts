@@ -226,9 +226,7 @@ export const DELETION_DISABLED: Refusal = refuse(
   'delete.topic.enable is false on this broker',
 );
 
-/**
- * Without that right only the store goes, as it did in earlier versions. So this is not a denial.
- */
+/** Without that right only the store goes. So this is not a denial. */
 export const mayDeleteSnapshots = ({ access, caller }: Context, store: string): boolean =>
   access.shows(caller, onTopic('Delete', snapshotTableOf(store)));
 

@@ -6,7 +6,6 @@ import { restoreBackup } from '../../../src/backup/restore.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
 import { planCopy, StoreCopy } from '../../../src/operations/stores/copy-store.ts';
 import { copyWorld } from '../../support/copy-world.ts';
-import { atLevel, upgrade } from '../../support/older-level.ts';
 import { padded, TIERED, tierWorld } from '../../support/tier-world.ts';
 import { apply } from '../apply/applying.ts';
 import { backupWorld, MemoryStore } from '../backup/backup-world.ts';
@@ -119,24 +118,6 @@ describe.each(['queue', 'group'] as const)('a %s', (kind) => {
     await append('b', 'last');
     await pass(3_000);
     expect(await serve(all, kind, ['a', 'b'])).toEqual([...events, 'last']);
-  });
-
-  test('continues in a copy that began at level 6 and ended at 7', async () => {
-    const all = await atLevel(6, () => world(kind));
-    await all.copy('a', 'b', true);
-    await upgrade(all);
-    await all.copy('a', 'b');
-    await all.append('b', 'x2');
-    await all.remove('a');
-    expect(await all.read(['b'])).toEqual(['x2']);
-  });
-
-  test('gets all events of a copy at level 6, of which the command warns', async () => {
-    const { append, copy, read, copyWarnings } = await atLevel(6, () => world(kind));
-    await copy('a', 'b');
-    await append('b', 'x2');
-    expect(copyWarnings.join()).toContain('get all events of b again');
-    expect(await read(['b'])).toEqual(['x1', 'x2']);
   });
 });
 

@@ -1,8 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { Cluster } from '../../../../src/backup/cluster.ts';
 import { ApiError, Errors } from '../../../../src/model/errors.ts';
-import { supportedFeatures } from '../../../../src/model/features.ts';
-import { fail, hang, queueWorld, redriveInClient, upTo } from '../../../support/queue-world.ts';
+import { fail, hang, queueWorld, upTo } from '../../../support/queue-world.ts';
 import { backupWorld } from '../../backup/backup-world.ts';
 import { erasureWorld } from '../erasures/erasure-world.ts';
 
@@ -168,14 +167,6 @@ test('a job keeps its timestamp through two deaths, and its copies have their ow
     expect((await cluster.records(topic)).at(-1).timestampMs).toBeGreaterThan(1_234);
 });
 
-test('a client that redrives by itself still works beside the brokers', async () => {
-  const world = await withLetters(3);
-  await world.run(world.admin.redrive('q', { limit: 1 }));
-  expect(await world.run(redriveInClient(world))).toBe(2);
-  expect(await world.run(world.admin.redrive('q'))).toBe(0);
-  expect(await world.acceptAll()).toEqual(['0', '1', '2']);
-});
-
 test('a record that is no dead letter of the queue is left alone, with a warning', async () => {
   const world = await queueWorld({ attempts: 1 });
   const { admin, run, cluster } = world;
@@ -187,9 +178,6 @@ test('a record that is no dead letter of the queue is left alone, with a warning
     expect.stringContaining('not dead letters of this queue'),
   );
   expect((await cluster.values('q.dead-letters'))[0]).toBe('x');
-  expect((await world.failure(redriveInClient(world))).message).toContain(
-    'is not a dead letter of queue q',
-  );
 });
 
 test('neither an id nor a settled range reaches the letters of a new topic', async () => {
@@ -217,25 +205,6 @@ test('an erased letter that was settled is not subtracted twice', async () => {
     dead: 1,
     settledLetters: 1,
   });
-});
-
-test('below metadata.version 6 a client redrives by itself, and the rest is refused', async () => {
-  // A new cluster begins at the highest level of its nodes.
-  using _ = vi.spyOn(supportedFeatures[0], 'max', 'get').mockReturnValue(5);
-  const world = await queueWorld({ attempts: 1 });
-  const { admin, run, failure } = world;
-  await world.send([1]);
-  await lettersOf(world).rejectAll();
-  for (const call of [
-    () => admin.listDeadLetters('q'),
-    () => admin.redrive('q', { ids: [] }),
-    () => admin.discardDeadLetters('q', { all: true }),
-    () => admin.pauseQueue('q'),
-    () => admin.createQueue('q', { topics: ['t'], concurrency: 1 }),
-  ])
-    expect((await failure(call())).message).toContain('run "varve cluster upgrade"');
-  expect(await run(admin.redrive('q'))).toBe(1);
-  expect(await lettersOf(world).acceptAll()).toEqual(['1']);
 });
 
 test('bad input is refused, and touches no letter', async () => {

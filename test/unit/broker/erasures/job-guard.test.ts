@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { atLevel } from '../../../support/older-level.ts';
 import { fail, hang } from '../../../support/queue-world.ts';
 import { securedWorld } from '../../../support/secured-world.ts';
 import { erasureWorld } from './erasure-world.ts';
@@ -89,13 +88,6 @@ test('dead letters that are offline refuse only the erasure that asks for it', a
   await world.cluster.killNode(2);
   expect((await world.failure(ifFinished(world))).message).toContain('could not be counted');
   expect((await world.erase('a')).unfinishedJobs).toEqual(jobs({ isComplete: false }));
-});
-
-test('below level 7 the option is refused, and the count says that it is incomplete', async () => {
-  const world = await atLevel(6, erasureWorld);
-  await world.append('a', '1');
-  expect((await world.failure(ifFinished(world))).code).toBe('UNSUPPORTED_VERSION');
-  expect((await world.erase('a')).unfinishedJobs).toEqual(jobs({ waiting: 1, isComplete: false }));
 });
 
 test('the queue of another team counts, without its name', async () => {

@@ -5,16 +5,14 @@ import { createBackup } from '../../../../src/backup/create.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
 import { Transfer } from '../../../../src/backup/transfer.ts';
 import { DeadLetterLog } from '../../../../src/broker/dead-letters/dead-letter-log.ts';
-import { Producer } from '../../../../src/client/producer/producer.ts';
 import { delay } from '../../../../src/env/abortable.ts';
-import { redriveInClient } from '../../../support/queue-world.ts';
 import { MemoryStore } from '../../backup/backup-world.ts';
 import { erasureWorld } from './erasure-world.ts';
 
 type World = Awaited<ReturnType<typeof erasureWorld>>;
 
 /** Begins a redrive that stalls with letters in a broker's memory, until the result is called. */
-async function stalledInBroker(world: World): Promise<() => Promise<number>> {
+async function stalledRedrive(world: World): Promise<() => Promise<number>> {
   const stalled = Promise.withResolvers<void>();
   const { find } = DeadLetterLog.prototype;
   using spy = vi.spyOn(DeadLetterLog.prototype, 'find').mockImplementation(async function (
@@ -33,37 +31,15 @@ async function stalledInBroker(world: World): Promise<() => Promise<number>> {
   };
 }
 
-/** The same for a client that copies the letters itself, and stalls after so many. */
-async function stalledRedrive(world: World, passed = 0): Promise<() => Promise<number>> {
-  const stalled = Promise.withResolvers<void>();
-  const { send } = Producer.prototype;
-  using spy = vi.spyOn(Producer.prototype, 'send').mockImplementation(async function (record) {
-    if (spy.mock.calls.length > passed) await stalled.promise;
-    return await send.call(this, record);
-  });
-  const redriving = redriveInClient(world);
-  await world.pass(100);
-  expect(spy.mock.calls.length).toBeGreaterThan(passed);
-  return () => {
-    stalled.resolve();
-    return redriving;
-  };
-}
-
 async function jobsOf(world: World): Promise<string[]> {
   const { seen } = world.work();
   await world.pass(1_000);
   return seen;
 }
 
-test.for(
-  ['client', 'broker'].flatMap((place) => [
-    [place, 'the purge'],
-    [place, 'its check'],
-  ]),
-)(
-  'a redrive that stalls in the %s until after %s returns no erased event, though the controller is slow',
-  async ([place, stall]) => {
+test.for(['the purge', 'its check'])(
+  'a redrive that stalls until after %s returns no erased event, though the controller is slow',
+  async (stall) => {
     const world = await erasureWorld();
     const { run, admin } = world;
     // Each of these becomes a batch of dead letters, and the redrive reads the second ahead.
@@ -73,7 +49,7 @@ test.for(
       await world.rejectAll();
     }
     await world.erase('a');
-    const goOn = await (place === 'client' ? stalledRedrive : stalledInBroker)(world);
+    const goOn = await stalledRedrive(world);
     await run(admin.deleteTopic('s'));
     const { controller } = world.cluster.servers.node(1).server.broker.services;
     const purge = controller.purgeTopics.bind(controller);
@@ -114,15 +90,4 @@ test('the same holds for the purge of a restored store whose original is still t
   await run(admin.deleteTopic('s', { purge: true }));
   await run(goOn());
   expect(await jobsOf(world)).toEqual(['b#1']);
-});
-
-test('a redrive that reads its letters again moves each once, also one that has died again', async () => {
-  const world = await erasureWorld();
-  await world.append('a', 'first', 'second');
-  await world.rejectAll();
-  const goOn = await stalledRedrive(world, 1);
-  await world.rejectAll();
-  await world.run(world.admin.deleteTopic('s', { purge: true }));
-  const count = await world.run(goOn());
-  expect([count, await jobsOf(world), await world.letters()]).toEqual([2, ['second#1'], ['first']]);
 });

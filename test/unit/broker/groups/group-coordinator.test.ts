@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { GroupCoordinator } from '../../../../src/broker/groups/group-coordinator.ts';
 import { partitionOfKey } from '../../../../src/coordinator/shard-topic.ts';
-import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
 import { makeBatch } from '../../log/log-world.ts';
 import { BrokerWorld, item } from '../broker-world.ts';
@@ -58,17 +57,6 @@ test('an id that cannot be is refused with what would be right', async () => {
     'at most 1024 characters',
   );
   await expect(world.run(groups.leave('', []))).rejects.toThrow('give the group a name');
-});
-
-test('before the cluster is upgraded there are no groups', async () => {
-  const world = await BrokerWorld.open();
-  const { image } = world.broker;
-  Object.defineProperty(world.broker.services.replicas, 'image', {
-    value: { ...image, features: image.features.set(METADATA_VERSION, 3) },
-  });
-  await expect(world.run(world.useCases.findCoordinator('g'))).rejects.toThrow(
-    'varve cluster upgrade',
-  );
 });
 
 test('when the broker stops, who waits in a group is told to look elsewhere', async () => {

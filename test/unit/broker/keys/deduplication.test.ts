@@ -1,6 +1,4 @@
 import { expect, test } from 'vitest';
-import { checkOlderNodes } from '../../../../src/controller/settings/released-settings.ts';
-import { emptyImage } from '../../../../src/metadata/image.ts';
 import { topicSettingImpacts } from '../../../../src/operations/assess-impact.ts';
 import { tierWorld } from '../../../support/tier-world.ts';
 import { apply } from '../../apply/applying.ts';
@@ -23,9 +21,7 @@ async function abort({ run, client }, id: string): Promise<void> {
   await expect(run(aborted)).rejects.toThrow('abort');
 }
 
-test('a window needs level 7, and gives keys no versions', async () => {
-  const image = { ...emptyImage, features: new Map([['metadata.version', 6]]) };
-  expect(checkOlderNodes(new Map([[WINDOW, '1']]), image)?.detail).toContain('metadata.version 7');
+test('a window gives keys no versions', async () => {
   const keys = await KeysWorld.open('lookup');
   const { world } = keys.grpc;
   await world.run(

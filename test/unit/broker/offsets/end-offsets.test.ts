@@ -27,8 +27,8 @@ test('more partitions than fit into a request are asked for in parts', async () 
     const { partitions } = listEndOffsets.request.decode(bytes);
     return listEndOffsets.response.encode({
       offsets: partitions.map((each) => each.partition),
-      startOffsets: [],
-      recordCounts: [],
+      startOffsets: partitions.map(() => 0),
+      recordCounts: partitions.map(() => -1),
     });
   });
   expect([...ends.values()]).toEqual(
@@ -36,7 +36,7 @@ test('more partitions than fit into a request are asked for in parts', async () 
   );
 });
 
-test('an older leader that lacks the call is no error', async () => {
-  const refusal = new RpcError({ code: RpcCode.UNIMPLEMENTED, message: 'no such method' });
+test('a leader that is down is no error', async () => {
+  const refusal = new RpcError({ code: RpcCode.UNAVAILABLE, message: 'connection refused' });
   expect((await ask(1, () => Promise.reject(refusal))).size).toBe(0);
 });

@@ -1,6 +1,4 @@
 import { expect, test, vi } from 'vitest';
-import { dumpMetadata } from '../../../../src/broker/backup/dump-metadata.ts';
-import { decodeMetadataRecord } from '../../../../src/metadata/metadata-record-codec.ts';
 import { queueWorld } from '../../../support/queue-world.ts';
 
 const only = (...kind: string[]) => ({ filter: { headers: { kind } } });
@@ -64,19 +62,6 @@ test('a declaration returns only when all leaders know its filter', async () => 
   caughtUp.resolve({});
   await run(declared);
 });
-
-test.each([5, 6, 7])(
-  'a backup command of level %i gets a queue that has had two filters',
-  async (level) => {
-    const { declare, cluster } = await world(only('charge'));
-    await declare({});
-    const records = dumpMetadata(cluster.servers.node(1).server.image, level).map(
-      decodeMetadataRecord,
-    );
-    const { filterHistory = [] } = records.find(({ type }) => type === 'queue');
-    expect(filterHistory).toHaveLength(level === 7 ? 2 : 0);
-  },
-);
 
 test('a queue that has had only one filter is declared without waiting for metadata', async () => {
   const { declare, cluster } = await world(only('charge'));

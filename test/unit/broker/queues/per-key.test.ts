@@ -1,7 +1,4 @@
 import { expect, test } from 'vitest';
-import { dumpMetadata } from '../../../../src/broker/backup/dump-metadata.ts';
-import { decodeMetadataRecord } from '../../../../src/metadata/metadata-record-codec.ts';
-import { NEWEST_LEVEL, supportedFeatures } from '../../../../src/model/features.ts';
 import { fail, hang, IDLE, queueWorld, upTo } from '../../../support/queue-world.ts';
 import { securedWorld } from '../../../support/secured-world.ts';
 import { backupWorld } from '../../backup/backup-world.ts';
@@ -222,33 +219,6 @@ test('wrong limits are refused by name, and a lost perKey is a warning', async (
     expect((await failure(admin.alterQueue('q', { perKey }))).message).toContain(message);
   await run(admin.createQueue('q', { topics: ['t'] }));
   expect(warnings().join()).toContain('no longer has its `perKey`');
-});
-
-test('metadata.version 6 refuses the new limits', async ({ onTestFinished }) => {
-  Object.assign(supportedFeatures[0], { max: 6 });
-  onTestFinished(() => void Object.assign(supportedFeatures[0], { max: NEWEST_LEVEL }));
-  const { failure, admin } = await queueWorld({ rate: { jobs: 1, burst: 1 } });
-  for (const limits of [{ perKey: {} }, { rate: { jobs: 1, burst: 2 } }])
-    for (const call of [
-      () => admin.alterQueue('q', limits),
-      () => admin.createQueue('r', { topics: ['t'], ...limits }),
-    ])
-      expect((await failure(call())).message).toContain('need metadata.version 7');
-});
-
-test('a backup command of level 6 gets the queue without them', async () => {
-  const { cluster, run, admin } = await queueWorld({ rate: { jobs: 1, burst: 2 } });
-  await run(admin.alterQueue('q', { perKey: {} }));
-  const records = dumpMetadata(cluster.servers.node(1).server.image, 6).map((bytes) =>
-    decodeMetadataRecord(bytes),
-  );
-  const { controls, altered } = records.find(({ type }) => type === 'queue');
-  expect([controls.rateJobs, controls.burst, controls.perKey, altered]).toEqual([
-    1,
-    undefined,
-    undefined,
-    undefined,
-  ]);
 });
 
 test('a restore brings back the limits and the blocked jobs', async () => {

@@ -1,9 +1,6 @@
 import { createRequire } from 'node:module';
 import { expect, test, vi } from 'vitest';
-import { METADATA_VERSION } from '../../../../src/model/features.ts';
-import { scheduleMethod } from '../../../../src/rpc/api/schedule-service.ts';
 import { MAX_REPEATS } from '../../../../src/schedule/repeats.ts';
-import { anotherClient } from '../../../support/client-world.ts';
 import { named, scheduleWorld, ticksIn } from '../../../support/schedule-world.ts';
 import { BrokerWorld } from '../broker-world.ts';
 
@@ -188,35 +185,6 @@ test.each([
   expect(schedules.map(({ repeat }) => repeat.everyMs)).toEqual([HOUR_MS, HOUR_MS]);
 });
 
-test('a broker that skips the rule refuses the record, and the client says why', async () => {
-  const world = await repeatWorld();
-  const { encode } = scheduleMethod.request;
-  using _ = vi
-    .spyOn(scheduleMethod.request, 'encode')
-    .mockImplementation((request) =>
-      encode({ ...request, entries: request.entries.map(({ repeat: _, ...entry }) => entry) }),
-    );
-  const producer = (await anotherClient(world)).producer();
-  const error = await world.failure(producer.schedule({ topic: 't', id: 'r', everyMs: 1_000 }));
-  expect(error).toMatchObject({
-    code: 'UNSUPPORTED_VERSION',
-    message: expect.stringContaining('too old'),
-  });
-});
-
-test('a broker that skips `missed` refuses the record, and the client says why', async () => {
-  const world = await repeatWorld();
-  const { encode } = scheduleMethod.request;
-  using _ = vi
-    .spyOn(scheduleMethod.request, 'encode')
-    .mockImplementation((request) =>
-      encode({ ...request, entries: request.entries.map((each) => ({ ...each, repeat })) }),
-    );
-  const producer = (await anotherClient(world)).producer();
-  const call = producer.schedule({ topic: 't', id: 'r', everyMs: 1_000, missed: 'latest' });
-  expect((await world.failure(call)).message).toContain('missed ticks, and the broker is too old');
-});
-
 const repeat = { cron: '', timeZone: '', everyMs: 1_000 };
 const entry = { id: 'r', cancel: false, atMs: 0, delayMs: -1, headers: [], repeat };
 const requestOf = (...entries: object[]) => ({
@@ -226,38 +194,7 @@ const requestOf = (...entries: object[]) => ({
   entries,
 });
 
-test('before the cluster is upgraded nothing repeats, and nothing is listed', async () => {
-  const world = await BrokerWorld.open();
-  await world.createTopic('t');
-  const { image } = world.broker;
-  Object.defineProperty(world.broker.services.metadata, 'image', {
-    value: { ...image, features: image.features.set(METADATA_VERSION, 5) },
-  });
-  const { refusals } = await world.run(world.useCases.schedule(requestOf(entry)));
-  expect(refusals[0].error.message).toContain('varve cluster upgrade');
-  const listing = world.useCases.listSchedules({ topic: 't', limit: 0, cursor: '', id: '' });
-  await expect(world.run(listing)).rejects.toThrow('varve cluster upgrade');
-});
-
-test('latest_only needs the upgrade, and its own delay for older brokers', async () => {
-  const world = await BrokerWorld.open();
-  await world.createTopic('t');
-  const schedule = (more: object) =>
-    world.run(world.useCases.schedule(requestOf({ ...entry, ...more })));
-  const repeat = { ...entry.repeat, latestOnly: true };
-  await schedule({ cancel: true });
-  await world.pass(100);
-  expect((await schedule({ repeat })).refusals[0].error.message).toContain('must be -2');
-  const { image } = world.broker;
-  Object.defineProperty(world.broker.services.metadata, 'image', {
-    value: { ...image, features: image.features.set(METADATA_VERSION, 6) },
-  });
-  expect((await schedule({ repeat, delayMs: -2 })).refusals[0].error.message).toContain(
-    'varve cluster upgrade',
-  );
-});
-
-test('a request with too many rules, or without the delay that stops older brokers, is refused', async () => {
+test('a request with too many rules, or with a delay, is refused', async () => {
   const world = await BrokerWorld.open();
   await world.createTopic('t');
   const schedule = (...entries: object[]) =>
@@ -265,8 +202,10 @@ test('a request with too many rules, or without the delay that stops older broke
   await expect(schedule(...Array(33).fill(entry))).rejects.toThrow('at most 32');
   await schedule({ ...entry, cancel: true });
   await world.pass(100);
-  const { refusals } = await schedule({ ...entry, delayMs: 0 });
-  expect(refusals[0].error.message).toContain('delay_ms must be -1');
+  const { refusals } = await schedule({ ...entry, delayMs: 1 });
+  expect(refusals[0].error.message).toContain('give the first tick as at_ms');
+  for (const delayMs of [0, -1, -2])
+    expect(await schedule({ ...entry, delayMs })).toEqual({ error: undefined, refusals: [] });
 });
 
 test('the audit log names who begins and ends a repeating record, and no single one', async () => {
@@ -278,7 +217,7 @@ test('the audit log names who begins and ends a repeating record, and no single 
   await schedule(single);
   await world.pass(100);
   await schedule(entry);
-  await schedule({ ...entry, id: 'refused', delayMs: 0 });
+  await schedule({ ...entry, id: 'refused', delayMs: 1 });
   await schedule({ ...entry, cancel: true }, { ...single, cancel: true });
   expect(
     world.audited.filter(({ action }) => action === 'schedule').map(({ subject }) => subject),

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 import { lostResponse, named, scheduleWorld } from '../../../support/schedule-world.ts';
 import { BrokerWorld } from '../broker-world.ts';
@@ -19,17 +18,6 @@ test('a schedule needs the right to write its topic, and no other', async () => 
   await expect(schedule('u')).rejects.toThrow('lacks the right Write on topic "u"');
   expect(world.broker.image.topics.size).toBe(1);
   expect(await schedule('t')).toEqual({ refusals: [] });
-});
-
-test('before the cluster is upgraded nothing can be scheduled', async () => {
-  const world = await BrokerWorld.open();
-  const { image } = world.broker;
-  Object.defineProperty(world.broker.services.metadata, 'image', {
-    value: { ...image, features: image.features.set(METADATA_VERSION, 4) },
-  });
-  await expect(world.run(world.useCases.schedule(request))).rejects.toThrow(
-    'varve cluster upgrade',
-  );
 });
 
 test('nobody sends to __scheduled', async () => {

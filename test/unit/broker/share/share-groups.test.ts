@@ -139,14 +139,6 @@ test('a heartbeat that cannot be served says why', async () => {
   expect(await refusal('other', 0, ['t'])).toContain('GROUP_MAX_SIZE_REACHED');
 });
 
-test('before the upgrade a member is told the command', async () => {
-  const { beat, world } = await shareWorld({});
-  const { replicas } = world.broker.services;
-  const image = { ...replicas.image, features: new Map([['metadata.version', 4]]) };
-  Object.defineProperty(replicas, 'image', { value: image });
-  expect(refusalOf(await beat('m', 0, ['t']))).toContain('run "varve cluster upgrade"');
-});
-
 test('a name is a consumer group or a share group, whichever came first', async () => {
   const { beat, world, list, createQueue } = await adminWorld();
   const offsets = [

@@ -211,6 +211,7 @@ const all: readonly Suite[] = [
   scheduleClusters,
   vitest('schedules', ['test/unit/broker/schedules']),
   vitest('apply-rules', ['test/unit/apply', 'test/unit/cli/commands/apply.test.ts']),
+  vitest('raise', ['test/simulation/raise']),
   vitest('topic-kinds', ['test/unit/controller/topics/assign-kinds.test.ts']),
   vitest('topic-compression', [
     'test/unit/broker/produce/compression-queue.test.ts',

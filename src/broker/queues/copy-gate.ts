@@ -15,7 +15,7 @@ const MAX_JOB_WAIT_MS = 5_000;
 export function copiedEndOf(image: MetadataImage, queue: QueueImage, led: Partition): CopiedEnd {
   const { topic, partition } = led.topicPartition;
   if (!queue.copies?.includes(topic)) return undefined;
-  const cutover = cutoverOf(image, image.topics.get(led.topicId));
+  const cutover = cutoverOf(image.topics.get(led.topicId));
   return cutover === 'copying' ? cutover : cutover?.ends[partition];
 }
 

@@ -39,7 +39,7 @@ export function assignReplicas(
   }
   const placed = checkReplicas(image, inOrder, inOrder[0]?.length ?? 0);
   if ('error' in placed) return placed;
-  return checkReplicationFactor(name, placed[0]?.length ?? 1, image) ?? placed;
+  return checkReplicationFactor(name, placed[0]?.length ?? 1) ?? placed;
 }
 
 /**

@@ -130,7 +130,9 @@ async function raised(old, seed: number, faultCount: number) {
     topics[name] = { kind, configs: new Map(configs), nameAtUpgrade, records };
   }
   if (image.queues.size > 0) await cluster.run(checkEveryFeature(client));
-  return { raises, content: { topics, queues: [...image.queues.values()] } };
+  // `settled` names a leader epoch, which the faults have raised.
+  const queues = Array.from(image.queues.values(), ({ settled: _, ...queue }) => queue);
+  return { raises, content: { topics, queues } };
 }
 
 test.for([

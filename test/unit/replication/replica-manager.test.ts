@@ -242,7 +242,7 @@ test('the replicas of a large topic that is deleted are renamed over many turns'
   await world.logs.settle(100);
   const replicas = [...manager.partitions()];
   const topic = topicByName(metadata.image, 't')!;
-  metadata.write([hideTopic(metadata.image, topic, { deletedAtMs: 0, purgeAtMs: 1 })]);
+  metadata.write([hideTopic(topic, { deletedAtMs: 0, purgeAtMs: 1 })]);
   world.follow();
   // Promises settle meanwhile, but the simulated event loop takes no turn.
   await setImmediate();

@@ -80,7 +80,7 @@ export interface PartitionCopy {
   readonly leaderEpoch: number;
   /** The chunks need no tombstone before this offset that they lack. */
   readonly tombstonesSeenTo: number;
-  /** The chunks have every tombstone from this offset on. Old backups may lack it. */
+  /** The chunks have every tombstone from this offset on. Backups from before 0.4.0 lack it. */
   readonly tombstonesFrom?: number | undefined;
   /**
    * The chunks may lack records that compaction had removed in favour of records before this

@@ -125,7 +125,7 @@ export class LogState extends LogOffsets {
   }
 
   /**
-   * Whether the active segment has times that an earlier version took from headers. They can only
+   * Whether the active segment has times that an old release took from headers. They can only
    * be rebuilt once the segment is closed.
    */
   get hasOpenClaims(): boolean {

@@ -69,7 +69,7 @@ export function revived(sent: SentRecord): SentRecord {
   return { topic, partition, record };
 }
 
-/** Undefined for a dead letter of an earlier version. */
+/** Undefined for a dead letter from below metadata.version 6. */
 export function jobTimestampOf(headers: Parameters<typeof textOf>[0]): number | undefined {
   const text = textOf(headers, DeadLetterHeader.timestamp);
   return /^-?\d+$/.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : undefined;

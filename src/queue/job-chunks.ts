@@ -94,7 +94,7 @@ const NO_JOBS = new Uint8Array(0);
 const writer = new ByteWriter();
 
 /**
- * Writes format 3. Releases up to 0.5.0 also stored format 2, which has the same layout, and format 1.
+ * Writes format 3. Releases up to 0.5.0 also stored format 1, and format 2 with the layout of 3.
  *
  *     format int8 = 1, 2 or 3
  *     from format 2: number of drops uvarint, and for each: offset within the chunk uvarint | leader epoch varint

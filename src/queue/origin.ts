@@ -5,7 +5,7 @@ import { DeadLetterHeader } from '../records/dead-letter-headers.ts';
 /** Where a producer has put the record of which a dead letter is a copy, or a copy of a copy. */
 export interface Origin {
   readonly topic: string;
-  /** Empty for a dead letter of an earlier version. */
+  /** Empty for a dead letter from below metadata.version 6. */
   readonly topicId: string;
   readonly partition: number;
   readonly offset: number;
@@ -75,7 +75,7 @@ export function sourcesOf(image: MetadataImage, origin: Origin): Source[] {
   const named = (storesByName(image).get(topic) ?? []).filter(
     ({ partitions }) => partition < partitions.length,
   );
-  // A store that was created after the upgrade is younger than such a dead letter.
+  // A store that was created from level 6 on is younger than such a dead letter.
   if (topicId === '') {
     return named
       .filter((store) => store.nameAtUpgrade === topic || store.restore !== undefined)

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { keysNeeded } from '../../../src/backup/keys.ts';
 import { backupWorld } from './backup-world.ts';
 
 test('a backup needs the keys of what it builds on, also of an interrupted --full', async () => {
@@ -17,4 +18,8 @@ test('a backup needs the keys of what it builds on, also of an interrupted --ful
   await expect(keysOf(['b'])).rejects.toThrow('reuse files of key a');
   expect(await keysOf(['b', 'a'], true)).toEqual(['b', 'a']);
   expect(await keysOf(['b', 'a'], true)).toEqual(['b']);
+});
+
+test('a backup that builds on one from before 0.4.0 may need all keys', () => {
+  expect(keysNeeded({ keyIds: ['b', 'a'] }, {})).toEqual({ keyIds: ['b', 'a'] });
 });

@@ -24,6 +24,14 @@ test('an offset has the bytes that Kafka writes', () => {
   expect(hex(value)).toBe(`000400000100000000000000000502${'6d'}0000000000000007${tagged}`);
 });
 
+test.for([{}, { isOfKafka: true }, { hasOwnEpoch: true }])(
+  'an offset keeps its origin, which an old one lacks: %j',
+  (origin) => {
+    const stored = encodeGroupRecord({ ...offset, committed: { ...committed, ...origin } });
+    expect(decodeGroupRecord(stored).committed).toEqual({ ...committed, ...origin });
+  },
+);
+
 test('offsets of older versions are read, without what they lack', () => {
   const { key } = encodeGroupRecord(offset);
   const read = (text) => decodeGroupRecord({ key, value: bytesOf(text) }).committed;

@@ -12,6 +12,7 @@ import {
   enlist,
   initTransactions,
   isExpired,
+  isOutdated,
   MAX_PARTITIONS,
   ownerOf,
   timeLeftMs,
@@ -169,4 +170,8 @@ test('records keep every field', () => {
     const record = { transactionalId: 'bücher', transaction };
     expect(decodeTransactionRecord(encodeTransactionRecord(record))).toEqual(record);
   }
+});
+
+test('a transaction that was stored without an unclean epoch is outdated by any such election', () => {
+  expect([0, 1].map((uncleanEpoch) => isOutdated({}, uncleanEpoch))).toEqual([false, true]);
 });

@@ -1,5 +1,5 @@
-import { expect, test } from 'vitest';
-import { idOf } from '../../../../src/backup/archive.ts';
+import { expect, test, vi } from 'vitest';
+import { Archive, idOf } from '../../../../src/backup/archive.ts';
 import { createBackup } from '../../../../src/backup/create.ts';
 import { bytesOf } from '../../../../src/backup/manifest.ts';
 import { maxAgeOf } from '../../../../src/backup/standby/rules.ts';
@@ -91,6 +91,31 @@ test('a table is copied anew if a tombstone is dropped while a full backup runs'
   });
   await original.run(createBackup(deps, true));
   expect(original.log('t').tombstonesFrom).toBe(2);
+  expect((await promote()).records).toEqual({ t: ['3:k=2'] });
+});
+
+test('a table is copied anew from an old manifest, which does not say what tombstones it has', async () => {
+  const { original, sync, promote } = await twoSites();
+  const { complete } = Archive.prototype;
+  using _ = vi.spyOn(Archive.prototype, 'complete').mockImplementation(function (manifest) {
+    const text = JSON.stringify(manifest, (key, value) =>
+      key === 'tombstonesFrom' ? undefined : value,
+    );
+    return complete.call(this, JSON.parse(text));
+  });
+  await original.run(
+    original.admin.createTopic({ name: 't', partitionCount: 1, configs: COMPACTED }),
+  );
+  await original.send('t', ['gone=1']);
+  await sync();
+  await original.send('t', ['gone', 'k=1']);
+  original.log('t').roll();
+  await original.pass(3_000);
+  await original.send('t', ['k=2']);
+  original.log('t').roll();
+  await original.pass(3_000);
+  expect(original.log('t').tombstonesFrom).toBe(2);
+  await sync();
   expect((await promote()).records).toEqual({ t: ['3:k=2'] });
 });
 

@@ -242,6 +242,27 @@ test('a restore brings back the limits and the blocked jobs', async () => {
   expect(await drain(world, 'q')).toEqual(['2#1', '3#1', '4#1']);
 });
 
+test('a restored job keeps its failures, but not its error', async () => {
+  const original = await backupWorld();
+  await original.cluster.addTopic('t');
+  const backoff = { firstMs: 3_600_000, maxMs: 3_600_000 };
+  await original.run(original.admin.createQueue('q', { topics: ['t'], backoff }));
+  await original.send('t', ['k=1']);
+  const worker = original.client.queue('q');
+  void worker.run(() => Promise.reject(new Error('secret')));
+  await original.pass(2_000);
+  await original.run(worker.close());
+  const listed = async ({ run, admin }) =>
+    (await run(admin.listJobs('q', { state: 'retrying' }))).jobs;
+  expect(JSON.stringify(await listed(original))).toContain('secret');
+  await original.backUp();
+  const world = await original.another();
+  await world.restore({});
+  const restored = await listed(world);
+  expect(restored).toMatchObject([{ failures: 1 }]);
+  expect(JSON.stringify(restored)).not.toContain('secret');
+});
+
 test('only those who may work on a queue see its keys', async () => {
   const { run, pass, user } = await securedWorld();
   const team = await user('team', { operation: 'All', topic: 'a.*', group: 'a.*' });

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { ApiError } from '../../model/errors.ts';
 import { newJob } from '../../queue/job-chunks.ts';
-import { MAX_BACKLOGS } from '../../rpc/api/queue-controls.ts';
+import { MAX_BACKLOGS } from '../../rpc/api/queue-service.ts';
 import type { KeyBacklog } from '../../rpc/generated/varve/v1/admin.ts';
 import type { QueuePartition } from './queue-partition.ts';
 

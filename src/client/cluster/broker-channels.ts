@@ -220,8 +220,8 @@ export class BrokerChannels {
 
   /**
    * A client's first call. It tries each bootstrap broker once and returns the first response, so
-   * that it fails fast on wrong addresses. The next broker is tried when one fails or is slow, as it
-   * may hang. Later calls start with the broker that answered.
+   * that it fails fast on wrong addresses. The next broker is tried when one fails or is slow, as
+   * it may hang. Later calls start with the broker that answered.
    *
    * @throws VarveError UNSUPPORTED_VERSION if the cluster is too old for this client
    */

@@ -110,6 +110,8 @@ export const longestClaimMs = (lockMs: number, holdsKey: boolean): number =>
 
 /** The longest wait for a retry: a year. */
 export const MAX_DELAY_MS: number = 366 * 24 * 3_600_000;
+/** The most keys whose backlog the description of a queue has. */
+export const MAX_BACKLOGS = 10;
 
 const acknowledgementCodec: EntryCodec<Acknowledgement> = {
   size: ({ deliveryId, type, error, delayMs, crashed, skipped, stack = '' }) =>

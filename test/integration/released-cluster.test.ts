@@ -12,7 +12,7 @@ test('a released cluster that a setting has ended starts again with all that it 
   const folder = fixture.path;
   const content = JSON.parse(readFileSync(`${folder}/fixture.json`, 'utf8')).cluster;
   expect(content.groupOffsets).toHaveLength(6);
-  content.topics.find(({ name }) => name === 'keys').configs[RATIO] = '0.0000001';
+  content.topics.find(({ name }) => name === 'keys').configs[RATIO] = '1e-7';
   await cluster.start(1, 2, 3);
   await using client = await cluster.connect();
   expect(await readContent(client)).toEqual(content);

@@ -60,7 +60,10 @@ test('a node of the last release works beside new ones, and goes on with all tha
       await cluster.ask(asked, 'topic', 'alter', name, '--partitions', '2');
       expect((await admin.describeTopic(name)).partitions).toHaveLength(2);
       const unfinished = /from metadata.version 8 to 9 is not finished; update node 3, then/;
-      expect((await cluster.try(asked, 'cluster', 'upgrade')).stderr).toMatch(unfinished);
+      // The released controller takes its own level for the newest.
+      expect((await cluster.try(asked, 'cluster', 'upgrade')).stderr).toMatch(
+        controller === 3 ? unfinished : 'broker 3 supports levels 2 to 8',
+      );
       expect((await cluster.try(asked, 'cluster', 'health')).stderr).toMatch(unfinished);
       expect(await cluster.ask(asked, 'broker', 'list')).toMatch(/(8 of 9\n.*){2}8 of 8\n/);
     }

@@ -140,7 +140,8 @@ test('a rolling upgrade from the last release, and a rollback, fail no send', SL
     ['backup', 'create', `${cluster.folder.path}/backup`],
   ]) {
     const child = varveWith({}, [...args, '--brokers', brokers[0], ...flags], released);
-    expect(await finished(child)).toMatchObject({ code: 0 });
+    const { code, stderr } = await finished(child);
+    expect(code, stderr).toBe(0);
   }
 
   await cluster.node(1).stop();

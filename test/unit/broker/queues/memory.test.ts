@@ -406,7 +406,7 @@ test('retries that fail with errors of their own stay within the budget', async 
   expect(seen.length).toBeGreaterThan(6_000);
   expect(budget().heap.heldBytes()).toBeLessThan(0.95 * budget().heap.limitBytes);
   const { jobs } = await run(admin.listJobs('q', { limit: 1_000 }));
-  expect(jobs.at(-1).lastError).toContain('memory');
+  expect(jobs.filter(({ lastError }) => lastError.includes('memory')).length).toBeGreaterThan(500);
 });
 
 test('so do jobs that wait to become dead letters', async () => {

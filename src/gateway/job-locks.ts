@@ -84,7 +84,7 @@ export async function settleLocks(
     topics.set(REDRIVE, queue.redriveTopic);
     const deliveries = locks.map(({ jobId, topicHash, partition, lockId }) => {
       const job = { ...UNKNOWN_JOB, topic: topics.get(topicHash) ?? '', partition, lockId };
-      const delivery = new Delivery(job, queue.attempts, undefined);
+      const delivery = new Delivery(job, queue, undefined);
       delivery.outcome = outcomeOf(jobId);
       return delivery;
     });

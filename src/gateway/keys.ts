@@ -36,7 +36,8 @@ export async function append(call: Call, request: AppendRequest): Promise<Append
   if (request.key === undefined) throw invalid('the request has no key');
   const { keyed, isTable } = await open(call, request.topic);
   const key = keyed.codec.key(request.key);
-  if (request.erase || request.ifFinished) return await erase(call, request, keyed, key, isTable);
+  if (request.erase || request.ifFinished || request.callingJob)
+    return await erase(call, request, keyed, key, isTable);
   const change = {
     key,
     expected: expectedOf(request, isTable),
@@ -68,15 +69,15 @@ async function erase(
   key: Key,
   isTable: boolean,
 ): Promise<AppendResponse> {
-  const { values, headers, id, ifFinished } = request;
-  if (!request.erase) throw invalid('if_finished counts only with erase');
+  const { values, headers, id, ifFinished = true, callingJob } = request;
+  if (!request.erase) throw invalid('if_finished and calling_job count only with erase');
   if (isTable)
     throw invalid(`${request.topic} is a table, and erase is for event stores; use delete`);
   if (request.delete || values.length + headers.length + id.length > 0)
     throw invalid('erase takes no values, headers, id or delete');
-  const change = { key, expected: expectedOf(request, false), ifFinished };
+  const change = { key, expected: expectedOf(request, false), ifFinished, callingJob };
   const warnings: string[] = [];
-  const { version } = await eraseKey(keyed, change, writeLimits(call), (text) =>
+  const { version } = await eraseKey(keyed, change, writeLimits(call), TIMEOUT_MS, (text) =>
     warnings.push(text),
   );
   return { version, duplicate: false, warning: warnings[0] };

@@ -14,6 +14,9 @@ export interface UnfinishedJobs {
   readonly isComplete: boolean;
 }
 
+/** How a refusal begins that a client waits out. Nodes of 0.5.0 use the same words. */
+export const NOT_ERASED = 'nothing was erased, as the key has unfinished jobs';
+
 const STATES = ['waiting', 'running', 'delayed', 'dead'] as const;
 const MAX_NAMED = 5;
 

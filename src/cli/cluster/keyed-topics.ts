@@ -35,9 +35,7 @@ export function addWriting<Args extends unknown[], Options extends OptionValues>
 ): Command<Args, Options & Omit<KeyWriteOptions, 'expected'>> {
   command
     .option('--id <ID>', 'names the write, so that a repeat stores nothing', someText)
-    .addOption(
-      new Option('--timeout <T>', 'how long to retry').argParser(duration).default(30_000, '30s'),
-    );
+    .addOption(timeoutOption());
   return addAdminOptions(command) as Command<Args, Options & Omit<KeyWriteOptions, 'expected'>>;
 }
 
@@ -92,6 +90,9 @@ async function keyIndexOf(client: Client, topic: string): Promise<string | undef
   if (found === undefined || found.error !== undefined) return undefined;
   return found.entries.find(({ name }) => name === 'key.index')?.value ?? 'none';
 }
+
+export const timeoutOption = (): Option<'--timeout <T>', undefined, number, number> =>
+  new Option('--timeout <T>', 'how long to retry').argParser(duration).default(30_000, '30s');
 
 /** Runs a write and prints the version that the key has then. A conflict is a refusal. */
 export async function writeKey(

@@ -6,6 +6,7 @@ import {
   addKeyed,
   addWriting,
   expectedOption,
+  timeoutOption,
   withKeyedTopic,
   writeKey,
 } from '../cluster/keyed-topics.ts';
@@ -16,8 +17,6 @@ import { ChunkedOutput } from '../output/chunked-output.ts';
 import { inputEvents } from './events/input-events.ts';
 import { addMoves } from './events/move.ts';
 import { addKeyedCreate } from './topic/create.ts';
-
-const ERASE_TIMEOUT_MS = 30_000;
 
 const APPEND_HELP = `
 The version of a key is the offset of its newest event. The command prints the new one. If the key has
@@ -90,20 +89,16 @@ export function addEvents(program: Command, context: CommandContext): void {
 
   const erase = addKeyed(noun, 'erase', 'erase all events of a key, for good')
     .addOption(expectedOption().default('any'))
-    .option('--if-finished', 'refuse if a queue has unfinished jobs or dead letters of the key')
+    .option('--if-finished', 'wait for jobs and dead letters of the key, then refuse (default)')
+    .option('--no-if-finished', 'erase at once, and drop those jobs')
+    .addOption(timeoutOption())
     .option('--yes', 'do it; otherwise it only says what is lost');
   // Prints the version that the key has afterwards.
   addAdminOptions(erase).action(async (topic, key, options) => {
     const place = { kind: 'events', topic, key } as const;
     if (options.yes) {
-      return await writeKey(
-        place,
-        { ...options, timeout: ERASE_TIMEOUT_MS },
-        context,
-        (client, { id: _, ...write }) =>
-          client
-            .eventStore(topic)
-            .erase(key, { ...write, ifFinished: options.ifFinished ?? false }),
+      return await writeKey(place, options, context, (client, { id: _, ...write }) =>
+        client.eventStore(topic).erase(key, { ...write, ifFinished: options.ifFinished ?? true }),
       );
     }
     let count = 0;
@@ -113,7 +108,7 @@ export function addEvents(program: Command, context: CommandContext): void {
     const lost = count === 1 ? '1 event' : `${count} events`;
     throw new CommandError(
       ExitCode.refused,
-      `this erases ${lost} of key ${JSON.stringify(key)} in ${topic} for good; add --yes to do it${options.ifFinished ? '' : ', and --if-finished to keep it from dropping unfinished jobs'}`,
+      `this erases ${lost} of key ${JSON.stringify(key)} in ${topic} for good; add --yes to do it`,
     );
   });
 

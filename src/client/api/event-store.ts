@@ -70,8 +70,9 @@ export interface EraseOptions extends CallOptions {
   /** The version that the key must have; `any` by default. */
   readonly expected?: Expected;
   /**
-   * True fails with `POLICY_VIOLATION` and erases nothing if a queue has unfinished jobs or dead
-   * letters for the key's events, or may have.
+   * By default the call waits up to `timeoutMs` while a queue has unfinished jobs or dead letters
+   * for the key's events, or may have. Then it fails with `POLICY_VIOLATION`, and erases nothing.
+   * The job whose handler calls it does not count. False erases at once, and drops those jobs.
    */
   readonly ifFinished?: boolean;
 }

@@ -1,32 +1,74 @@
-import { unfinishedText } from '../../model/unfinished-jobs.ts';
+import { delay } from '../../env/abortable.ts';
+import { currentScopes } from '../../env/async-scopes.ts';
+import { NOT_ERASED, unfinishedText } from '../../model/unfinished-jobs.ts';
 import { ERASE_HEADER } from '../../records/erase-marker.ts';
+import type { CallingJob } from '../../rpc/generated/varve/v1/key.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { Erased } from '../api/event-store.ts';
 import { VarveError } from '../errors.ts';
+import { Delivery } from '../queue/delivery.ts';
 import { Append, type AppendOutcome, type Change } from './append.ts';
-import { shownKey } from './key-codec.ts';
+import { type Key, shownKey } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
 import { eraseSnapshot } from './snapshots.ts';
+
+const FIRST_PAUSE_MS = 100;
+/** Each attempt reads the dead letters of the queues, and is audited. */
+const MAX_PAUSE_MS = 2_000;
+
+type Erasure = Omit<Change, 'values'> & { readonly ifFinished: boolean };
+
+/** The job for an event of this key within whose handler the current code runs. */
+export function callingJobOf(topic: string, { bytes }: Key): CallingJob | undefined {
+  for (const scope of currentScopes()) {
+    if (!(scope instanceof Delivery) || scope.isOver || scope.job.topic !== topic) continue;
+    const { key, offset } = scope.job.record;
+    if (key && Buffer.compare(key, bytes) === 0) return { queue: scope.queue, offset };
+  }
+  return undefined;
+}
+
+/** Holds no key while it waits, as the jobs may have to append to it. */
+async function appendMarker(
+  topic: KeyedTopic,
+  change: Erasure,
+  call: CallOptions,
+  waitMs: number,
+): Promise<AppendOutcome> {
+  const { clock, timers } = topic.client.deps.env;
+  const marking = { ...call, headers: { [ERASE_HEADER]: '' } };
+  const endMs = clock.monotonicMs() + waitMs;
+  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+    try {
+      return await Append.run(topic, [{ ...change, values: [undefined] }], marking);
+    } catch (error) {
+      const hasJobs = VarveError.is(error) && error.message.includes(NOT_ERASED);
+      if (!hasJobs || clock.monotonicMs() + pauseMs >= endMs) throw error;
+    }
+    await delay(pauseMs, timers, call.signal);
+  }
+}
 
 /**
  * Appends an erase marker, and clears the snapshot of its key.
  *
+ * @param waitMs how long it waits for unfinished jobs
  * @param warn is told of dropped jobs as soon as the marker is stored
  */
 export async function eraseKey(
   topic: KeyedTopic,
-  change: Omit<Change, 'values'>,
+  change: Erasure,
   call: CallOptions,
+  waitMs: number,
   warn: (text: string) => void,
 ): Promise<Erased> {
-  const marking = { ...call, headers: { [ERASE_HEADER]: '' } };
   let outcome: AppendOutcome | undefined;
   try {
-    outcome = await Append.run(topic, [{ ...change, values: [undefined] }], marking);
+    outcome = await appendMarker(topic, change, call, waitMs);
     const { written, erasedJobs } = outcome;
     if (erasedJobs?.queues.length)
       warn(
-        `the erasure at offset ${written.offset} of ${topic.name}-${written.partition} drops unfinished jobs: ${unfinishedText(erasedJobs.queues)}`,
+        `the erasure at offset ${written.offset} of ${topic.name}-${written.partition} drops unfinished jobs, as \`ifFinished\` is false: ${unfinishedText(erasedJobs.queues)}`,
       );
     await eraseSnapshot(topic, change.key, call);
     return {

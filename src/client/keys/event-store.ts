@@ -19,7 +19,7 @@ import { loopGuard } from '../loop-guard.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import { Append, type Change, checkedExpected, eventNames } from './append.ts';
 import { Entity } from './entity.ts';
-import { eraseKey } from './erase.ts';
+import { callingJobOf, eraseKey } from './erase.ts';
 import { headersIn, type Key, type PendingBytes, shownKey } from './key-codec.ts';
 import { POLLS } from './key-stream.ts';
 import { type KeyedTopic, PAGE_EVENTS, type Page } from './keyed-topic.ts';
@@ -144,13 +144,16 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
       signal: true,
       timeoutMs: true,
     });
-    const { expected = 'any', ifFinished = false, ...call } = options;
+    const { expected = 'any', ifFinished = true, ...call } = options;
     if (typeof ifFinished !== 'boolean') throw argumentError('`ifFinished` must be true or false');
     const { codec, client, name } = this.#topic;
-    const change = { key: codec.key(key), expected: checkedExpected(expected), ifFinished };
+    const encoded = codec.key(key);
+    const callingJob = callingJobOf(name, encoded);
+    const change = { key: encoded, expected: checkedExpected(expected), ifFinished, callingJob };
+    const waitMs = call.timeoutMs ?? client.deps.limits.requestTimeoutMs;
     // The key stays out of the log, which no erasure reaches.
     const warn = (text: string) => client.deps.logger.warn({ topic: name }, text);
-    return await client.task(() => eraseKey(this.#topic, change, call, warn));
+    return await client.task(() => eraseKey(this.#topic, change, call, waitMs, warn));
   }
 
   entity<State>(

@@ -177,9 +177,8 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     // A broker whose jobs always come too late must not stay first in line for ever.
     if ((jobs.length > 0 && !this.hasReturnedJob) || backlog === 0) this.#unservedMs = 0;
     this.backlog = backlog;
-    const { attempts } = owner.queue();
-    const arrived =
-      this.#state === 'open' ? jobs.map((job) => new Delivery(job, attempts, this)) : [];
+    const queue = owner.queue();
+    const arrived = this.#state === 'open' ? jobs.map((job) => new Delivery(job, queue, this)) : [];
     for (const delivery of arrived) this.#deliveries.set(delivery.id, delivery);
     this.held += arrived.length;
     if (reclaims.length > 0) this.#reclaim(reclaims);

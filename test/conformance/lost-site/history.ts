@@ -19,7 +19,7 @@ export async function writeHistory(client: Client, gb: number): Promise<void> {
     await store.append(`${key}`, Array(KEY_EVENTS).fill(eventOf(key)), { expected: 'none' });
     if (key % ERASED_EVERY !== 0) return;
     await store.append(`gone ${key}`, [eventOf(key)], { expected: 'none' });
-    await store.erase(`gone ${key}`);
+    await store.erase(`gone ${key}`, { ifFinished: false });
   });
 }
 

@@ -122,7 +122,9 @@ export async function erase(company: Company, topic: Topic): Promise<void> {
   company.reach('erase', events);
   await company.as('shop', (client) =>
     company.insist(async () => {
-      const { version } = await client.eventStore(CUSTOMERS).erase(key, { timeoutMs: WRITE_MS });
+      const { version } = await client
+        .eventStore(CUSTOMERS)
+        .erase(key, { ifFinished: false, timeoutMs: WRITE_MS });
       company.note(`${key} is erased at offset ${version}`);
       const marker = company.model.add(topic, key, { markerOffset: version });
       for (const entry of events) {

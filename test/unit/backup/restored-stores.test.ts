@@ -16,7 +16,7 @@ async function withDeadLetters() {
 }
 
 async function lettersAfterErasing(world, store: string, key: string) {
-  await world.run((await anotherClient(world)).eventStore(store).erase(key));
+  await world.run((await anotherClient(world)).eventStore(store).erase(key, { ifFinished: false }));
   world.cluster.servers.node(1).machine.clock.jumpWall(86_400_000);
   await world.pass(60_000);
   return await world.cluster.values('q.dead-letters');
@@ -69,7 +69,7 @@ test('a restored store knows the id of an erased append as long as the original,
     );
   await run(world.admin.createEventStore('s'));
   await register('s');
-  await run(client.eventStore('s').erase('a'));
+  await run(client.eventStore('s').erase('a', { ifFinished: false }));
   await world.backUp();
   await world.restore({ topic: 's', as: 'copy' });
   const records = await run(

@@ -60,7 +60,7 @@ describe.each(['queue', 'group', 'pipeline'] as const)('a %s', (kind) => {
   test('finishes a source that ends with an erasure, and continues in the copy', async () => {
     const { append, copy, read, run, client } = await world(kind);
     await append('a', 'x2', 'y1', 'z1', 'w1');
-    for (const key of 'yzw') await run(client.eventStore('a').erase(key));
+    for (const key of 'yzw') await run(client.eventStore('a').erase(key, { ifFinished: false }));
     await copy('a', 'b');
     await append('b', 'x3');
     expect((await read(['a', 'b'])).filter(([key]) => key === 'x')).toEqual(['x2', 'x3']);

@@ -108,7 +108,7 @@ test('a key was erased in a restore that is purged, beside its deleted original'
   await world.run(events().append('ann', ['x'], { expected: 'any' }));
   await world.backUp();
   await replace(world);
-  await world.run(events().erase('ann'));
+  await world.run(events().erase('ann', { ifFinished: false }));
   expect(await replace(world, { purge: true })).toMatch('any key that was erased');
 });
 

@@ -143,7 +143,7 @@ test('an older backup warns of the keys that were erased since', async () => {
   const events = world.client.eventStore('e', { value: 'string' });
   await world.run(events.append('ann', ['x'], { expected: 'any' }));
   const { id } = await world.backUp();
-  await world.run(events.erase('ann'));
+  await world.run(events.erase('ann', { ifFinished: false }));
   await world.backUp();
   const { plan } = await world.restore({ topic: 'e', as: 'new' });
   expect(plan).toMatchObject({ topics: [{ erasedKeys: 1 }], warnings: [] });
@@ -228,7 +228,7 @@ test.for([
   const events = world.client.eventStore('e', { value: 'string' });
   await world.run(events.append('änn', ['x'], { expected: 'any' }));
   await world.backUp();
-  await world.run(events.erase('änn'));
+  await world.run(events.erase('änn', { ifFinished: false }));
   if (fate !== 'is in use')
     await world.run(world.admin.deleteTopic('e', { purge: fate === 'is purged' }));
   await world.restore({ topic: 'e', as: 'copy', isDryRun: true });

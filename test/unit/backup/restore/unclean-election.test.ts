@@ -81,7 +81,7 @@ test.for(['the cluster', 'a newer backup'])(
     const append = (key: string) => run(events.append(key, ['x'], { expected: 'any' }));
     await append('ann');
     const { backup, untilMs } = await lose(world, () => append('bob'));
-    await run(events.erase('ann'));
+    await run(events.erase('ann', { ifFinished: false }));
     if (witness === 'a newer backup') {
       await world.backUp();
       await run(admin.deleteTopic('t', { purge: true }));
@@ -166,12 +166,12 @@ test('the plan names an erased key whose lost event stays as a dead letter', asy
     run(events.append(key, ['x'], { expected: 'any' })).then(() => world.pass(10_000));
   for (const key of ['ann', 'bob']) await append(key);
   await lose(world, () => append('ann'));
-  for (const key of ['ann', 'bob']) await run(events.erase(key));
+  for (const key of ['ann', 'bob']) await run(events.erase(key, { ifFinished: false }));
   await world.backUp();
   await world.prune();
   const other = await world.another();
   const warnings = await warningsOf(other, { topic: undefined, isDryRun: false });
-  await other.run(other.client.eventStore('t').erase('ann'));
+  await other.run(other.client.eventStore('t').erase('ann', { ifFinished: false }));
   other.cluster.servers.node(1).machine.clock.jumpWall(86_400_000);
   await other.pass(60_000);
   expect(await other.cluster.values('q.dead-letters')).toEqual([]);
@@ -218,7 +218,7 @@ test('more dead letters of a key that was erased and used again cost no more rea
   const events = client.eventStore('t');
   await cluster.move('t', 0, 2);
   await run(events.append('ann', ['x'], { expected: 'any' }));
-  await run(events.erase('ann'));
+  await run(events.erase('ann', { ifFinished: false }));
   await run(events.append('ann', Array(100).fill('x'), { expected: 'any' }));
   await cluster.move('t', 0, 3);
   await run(events.append('bob', ['x'], { expected: 'any' }));

@@ -168,7 +168,7 @@ test('an erased key leaves the events, snapshots and dead letters of a standby',
   await standby.pass(10_000);
   for (const folder of ['/s-0', 'snapshots-0', 'letters-0'])
     expect(await having('SECRET')).toContain(folder);
-  await run(store.erase('a'));
+  await run(store.erase('a', { ifFinished: false }));
   await append('LATER');
   await sync();
   await skip(standby, DAY_MS + 3_600_000);

@@ -14,7 +14,7 @@ export async function erasureWorld(spec = {}, nodes = 1) {
     ...world,
     append: async (key: string, ...events: string[]) =>
       await run((await store()).append(key, events, { expected: 'any' })),
-    erase: async (key: string) => await run((await store()).erase(key)),
+    erase: async (key: string) => await run((await store()).erase(key, { ifFinished: false })),
 
     /** Makes dead letters of all jobs that wait in a queue. */
     async rejectAll(name = 'q') {

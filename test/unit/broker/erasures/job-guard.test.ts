@@ -7,7 +7,7 @@ const jobs = (counts: object) => [
   { queue: 'q', waiting: 0, running: 0, delayed: 0, dead: 0, isComplete: true, ...counts },
 ];
 const ifFinished = ({ client }, key = 'a') =>
-  client.eventStore('s').erase(key, { ifFinished: true });
+  client.eventStore('s').erase(key, { timeoutMs: 3_000 });
 
 test('jobs in each state refuse an erasure, or are reported by it, wherever their leaders are', async () => {
   const world = await erasureWorld({ attempts: 3, backoff: { firstMs: 600_000 } }, 3);
@@ -80,7 +80,7 @@ test('a dead letter is found beyond the first page', async () => {
   expect((await world.erase('a')).unfinishedJobs).toEqual(jobs({ dead: 1_100 }));
 });
 
-test('dead letters that are offline refuse only the erasure that asks for it', async () => {
+test('dead letters that are offline refuse an erasure, unless it may drop jobs', async () => {
   const world = await erasureWorld({ filter: { key: 'other' } }, 2);
   await world.cluster.move('s', 0, 1);
   await world.cluster.move('q.dead-letters', 0, 2);
@@ -96,5 +96,38 @@ test('the queue of another team counts, without its name', async () => {
   await run(admin.createQueue('q', { topics: ['s'] }));
   const store = (await user('app', { producer: 's*', consumer: 's' })).eventStore('s');
   await run(store.append('a', ['1'], { expected: 'any' }));
-  expect((await run(store.erase('a'))).unfinishedJobs).toEqual(jobs({ queue: '', waiting: 1 }));
+  expect((await run(store.erase('a', { ifFinished: false }))).unfinishedJobs).toEqual(
+    jobs({ queue: '', waiting: 1 }),
+  );
+});
+
+test('an erasure waits for a worker that is away, whose job may append to the key', async () => {
+  const world = await erasureWorld({ filter: { headers: { type: 'debit' } } });
+  const store = world.client.eventStore('s');
+  await world.run(store.append('a', ['1'], { expected: 'any', headers: { type: 'debit' } }));
+  const erasing = store.erase('a');
+  await world.pass(5_000);
+  world.work(({ value }) => value && store.append('a', ['paid'], { expected: 'any' }));
+  expect((await world.run(erasing)).unfinishedJobs).toEqual([]);
+  expect(await world.cluster.values('s')).toEqual(['1', 'paid', null]);
+});
+
+test('the job that erases its own key does not count, but another one of the key does', async () => {
+  const world = await erasureWorld();
+  await world.append('a', 'close');
+  await world.append('b', 'close', 'slow');
+  const outcomes = {};
+  world.work(
+    async ({ key, value }) => {
+      if (value === 'slow') await hang();
+      if (value === null) return;
+      outcomes[`${key}`] = await ifFinished(world, `${key}`).then(
+        () => 'erased',
+        ({ message }) => message,
+      );
+    },
+    { concurrency: 3 },
+  );
+  await world.pass(4_000);
+  expect(outcomes).toEqual({ a: 'erased', b: expect.stringContaining(': 1 running in queue q') });
 });

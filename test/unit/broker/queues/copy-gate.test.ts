@@ -106,7 +106,8 @@ test('an erasure in the copy knows of jobs in the source, and its marker follows
     if (job.value === 'y1') return job.reject();
     return seen.length === 1 && job.postpone({ delayMs: 20_000 });
   });
-  const erase = (key, ifFinished) => run(client.eventStore('b').erase(key, { ifFinished }));
+  const erase = (key, ifFinished) =>
+    run(client.eventStore('b').erase(key, { ifFinished, timeoutMs: 1_000 }));
   await append('a', 'x1');
   await pass(1_000);
   await append('a', 'y1', 'z1');
@@ -182,7 +183,7 @@ test.each([
     if (!hasKeys) busyKeys.mockResolvedValue({ isKnown: true, isComplete: false, keyHashes: [] });
     const { append, copy, declare, work, pass, client, run } = await copyWorld({ order });
     const { seen } = work((job) => job.value === 'x1' && job.postpone({ delayMs: 600_000 }));
-    const erase = (key) => run(client.eventStore('b').erase(key));
+    const erase = (key) => run(client.eventStore('b').erase(key, { ifFinished: false }));
     await append('a', 'x1', 'y1');
     await pass(1_000);
     await copy('a', 'b');
@@ -244,7 +245,8 @@ test('an erasure in the copy knows of a queue that has yet to get the copy', asy
   const { append, copy, client, run } = await copyWorld();
   await append('a', 'x1');
   await copy('a', 'b');
-  const erase = (ifFinished) => run(client.eventStore('b').erase('x', { ifFinished }));
+  const erase = (ifFinished) =>
+    run(client.eventStore('b').erase('x', { ifFinished, timeoutMs: 3_000 }));
   await expect(erase(true)).rejects.toThrow('--add-topic b');
   expect((await erase(false)).unfinishedJobs).toMatchObject([{ queue: 'q', isComplete: false }]);
 });

@@ -232,7 +232,7 @@ test.each([0, 200, 400, 600, 800])(
     await pass(3_000);
     const first = work((job) => job.retry({ delayMs: job.value === 'slow' ? 2_000 : 2_010 }));
     await pass(500);
-    await run(client.eventStore('c').erase('a'));
+    await run(client.eventStore('c').erase('a', { ifFinished: false }));
     await pass(100);
     await run(first.queue.close());
     await pass(6_000 + phaseMs);
@@ -250,7 +250,7 @@ test.each([0, 250, 750])(
     await pass(5_000 + phaseMs);
     const seen = await failOverDuringSlowJob(world, 1_950);
     await pass(50);
-    await run(client.eventStore('c').erase('a'));
+    await run(client.eventStore('c').erase('a', { ifFinished: false }));
     await pass(12_000);
     expect(seen.slice(seen.indexOf(null))).toEqual([null]);
   },

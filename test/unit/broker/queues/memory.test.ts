@@ -294,9 +294,9 @@ test('lists and erasures see the jobs of resting partitions, and open none', asy
   const store = client.eventStore('s', { value: 'json' });
   await run(store.append('a', [1, 2], { expected: 'any' }));
   expect((await run(admin.listJobs('r'))).jobs).toHaveLength(2);
-  const { message } = await failure(store.erase('a', { ifFinished: true }));
+  const { message } = await failure(store.erase('a', { timeoutMs: 3_000 }));
   expect(message).toContain('2 waiting in queue r');
-  await run(store.erase('a'));
+  await run(store.erase('a', { ifFinished: false }));
   expect(budget().heap.heldBytes('open-queues')).toBe(0);
   const seen = [];
   client

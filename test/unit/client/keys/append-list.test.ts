@@ -160,7 +160,6 @@ test('a broker fails the appends after one that it has not stored, and refuses a
     ],
     conditions: [],
     timeoutMs: 0,
-    ifFinished: false,
     ...more,
   });
   const appends = [

@@ -17,8 +17,14 @@ export interface KeyAppend {
   readonly records: readonly KeyRecord[];
   readonly conditions: readonly KeyVersion[];
   readonly timeoutMs: number;
-  readonly ifFinished: boolean;
+  readonly ifFinished?: boolean | undefined;
   readonly after?: number | undefined;
+  readonly callingJob?: CallingJob | undefined;
+}
+
+export interface CallingJob {
+  readonly queue: string;
+  readonly offset: number;
 }
 
 export interface KeyRecord {

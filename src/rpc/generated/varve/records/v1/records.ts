@@ -58,7 +58,13 @@ export interface AppendRequest {
   readonly headers: readonly Header[];
   readonly delete: boolean;
   readonly erase: boolean;
-  readonly ifFinished: boolean;
+  readonly ifFinished?: boolean | undefined;
+  readonly callingJob?: CallingJob | undefined;
+}
+
+export interface CallingJob {
+  readonly queue: string;
+  readonly offset: number;
 }
 
 export interface AppendResponse {

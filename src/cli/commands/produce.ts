@@ -46,7 +46,7 @@ function produceCommand(program: Command) {
         .choices(['value', 'json'])
         .default('value'),
     )
-    .option('--raw', 'keep carriage returns at the ends of lines, and a byte order mark')
+    .option('--raw', 'end lines only at a line feed; keep carriage returns and a byte order mark')
     .addOption(
       new Option('--compression <C>', 'how batches are compressed')
         .choices(['none', 'gzip', 'snappy', 'lz4', 'zstd'])
@@ -235,7 +235,7 @@ class ProduceRun {
   #send(line: Uint8Array): void {
     const { lineNumber } = this.#reader;
     const bytes = line.length;
-    if (this.#options.format === 'json' && isBlank(line)) return;
+    if (this.#options.format === 'json' ? isBlank(line) : this.#separator && bytes === 0) return;
     let record: ProducerRecord<Uint8Array, Uint8Array>;
     try {
       record = this.#recordOf(line);

@@ -3,7 +3,7 @@ const CARRIAGE_RETURN = 0x0d;
 
 export interface LineOptions {
   readonly maxLineBytes: number;
-  /** Keeps a carriage return before the line feed. Otherwise CRLF counts as the line end. */
+  /** Ends lines only at a line feed. Otherwise CRLF and a lone carriage return end them, too. */
   readonly keepsReturns: boolean;
   /** Called with the number of each line that is skipped as too long. */
   onTooLong(lineNumber: number): void;
@@ -21,6 +21,8 @@ export class LineReader {
   /** The beginning of a line whose end has not come yet: the first `#partialBytes` bytes. */
   #partial = new Uint8Array(0);
   #partialBytes = 0;
+  /** The last line ended with a carriage return, so a line feed that follows belongs to it. */
+  #isAfterReturn = false;
 
   constructor(options: LineOptions) {
     this.#options = options;
@@ -33,17 +35,28 @@ export class LineReader {
 
   /** The lines that `chunk` completes. They may be views of it, so it must not change later. */
   *lines(chunk: Uint8Array): Generator<Uint8Array> {
+    const next = (byte: number, from: number): number => {
+      const at = chunk.indexOf(byte, from);
+      return at < 0 ? chunk.length : at;
+    };
     let start = 0;
-    for (let end = chunk.indexOf(LINE_FEED); end >= 0; end = chunk.indexOf(LINE_FEED, start)) {
-      const piece = chunk.subarray(start, end);
+    let feedAt = -1;
+    let returnAt = this.#options.keepsReturns ? chunk.length : -1;
+    while (start < chunk.length) {
+      if (this.#isAfterReturn && chunk[start] === LINE_FEED) start++;
+      if (feedAt < start) feedAt = next(LINE_FEED, start);
+      if (returnAt < start) returnAt = next(CARRIAGE_RETURN, start);
+      const end = Math.min(feedAt, returnAt);
+      this.#isAfterReturn = returnAt < feedAt;
+      if (end === chunk.length) break;
+      const line = this.#take(chunk.subarray(start, end));
       start = end + 1;
-      const line = this.#take(piece);
-      if (line !== undefined) yield this.#options.keepsReturns ? line : withoutReturn(line);
+      if (line !== undefined) yield line;
     }
     this.#keep(chunk.subarray(start));
   }
 
-  /** The last line, if the input did not end with a line feed. */
+  /** The last line, if the input did not end with a line end. */
   end(): Uint8Array | undefined {
     return this.#partialBytes === 0 && !this.#isTooLong ? undefined : this.#take(NOTHING);
   }
@@ -93,6 +106,3 @@ export function isBlank(text: Uint8Array): boolean {
 }
 
 const NOTHING = new Uint8Array(0);
-
-const withoutReturn = (line: Uint8Array): Uint8Array =>
-  line.at(-1) === CARRIAGE_RETURN ? line.subarray(0, -1) : line;

@@ -110,7 +110,7 @@ test('--format json refuses a separator', async () => {
 test('lines without separator are left out and told, all others are stored', async () => {
   const topic = await newTopic();
   const finished = await run(['produce', topic, '--key-separator', ':'], {
-    input: 'a:1\nb:2\nc3\nd:4\n\n',
+    input: 'a:1\nb:2\nc3\nd:4\ne5\n\n',
   });
   expect(finished).toEqual({
     code: 1,

@@ -55,12 +55,24 @@ test('the last line counts without a line feed', () => {
   expect(texts('a\n', 'b')).toEqual(['a', 'b']);
 });
 
-test('a carriage return before the line feed belongs to the line end, or to the line', () => {
+test('a carriage return ends a line, alone or with a line feed, unless it is kept', () => {
   const chunks = ['a\r', '\n\rb\r\n\r\nc\r'].map((chunk) => Buffer.from(chunk));
   const textsBy = (keepsReturns: boolean) =>
     read(chunks, { keepsReturns }).map(([, line]) => line.toString());
   expect(textsBy(true)).toEqual(['a\r', '\rb\r', '\r', 'c\r']);
-  expect(textsBy(false)).toEqual(['a', '\rb', '', 'c\r']);
+  expect(textsBy(false)).toEqual(['a', '', 'b', '', 'c']);
+});
+
+test('the lines are the same however the input is cut', () => {
+  const piece = fc.string({ unit: fc.constantFrom('a', '\r', '\n'), maxLength: 4 });
+  fc.assert(
+    fc.property(fc.array(piece), (pieces) => {
+      const chunks = pieces.map((each) => Buffer.from(each));
+      const lines = pieces.join('').split(/\r\n|\r|\n/);
+      if (lines.at(-1) === '') lines.pop();
+      expect(read(chunks, { keepsReturns: false }).map(([, line]) => `${line}`)).toEqual(lines);
+    }),
+  );
 });
 
 test('a line does not change when later chunks are read', () => {

@@ -28,7 +28,6 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   readonly #deps: GroupDeps;
   readonly #decoder: RecordDecoder<OutputOf<K>, OutputOf<V>>;
   readonly #driver: GroupDriver;
-  #hasCommittedAhead = false;
 
   constructor(options: GroupConsumerOptions<K, V>, env: ClientEnv, deps: GroupDeps) {
     const settings = groupSettings(options, deps);
@@ -138,12 +137,13 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     if (record === undefined) return await this.#driver.commits.store();
     const givenBack = this.#driver.state.givenBack(checked(record));
     if (givenBack !== undefined) {
+      this.#requireMet(givenBack, record);
       this.#driver.state.approveThrough(givenBack, offsetOf(record));
       if (await this.#driver.lateCommits.store(givenBack)) return;
     }
     const held = this.#heldOf(record);
     if (held === undefined || held.isLost) throw lostError(record);
-    if (!held.hasMet(offsetOf(record))) this.#warnOfCommitAhead(record);
+    this.#requireMet(held, record);
     this.#driver.state.approveThrough(held, offsetOf(record));
     if (held.isPaused) this.#driver.update();
     await this.#driver.commits.store();
@@ -195,12 +195,10 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   }
 
   /** Other clients take the offset of the next record. Here that would skip a record. */
-  #warnOfCommitAhead({ topic, partition, offset }: RecordPlace): void {
-    if (this.#hasCommittedAhead) return;
-    this.#hasCommittedAhead = true;
-    this.#deps.logger.warn(
-      { topic, partition, offset },
-      'a commit passes a record that this member has not handed out; give `commit` the last processed record, not the offset after it',
+  #requireMet(held: HeldPartition, record: RecordPlace): void {
+    if (this.#driver.state.hasMet(held, offsetOf(record))) return;
+    throw argumentError(
+      `this member has not handed out offset ${record.offset} of ${partitionName(record)}; give \`commit\` the last processed record, not the offset after it, or skip records with \`seek\``,
     );
   }
 

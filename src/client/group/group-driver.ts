@@ -83,7 +83,7 @@ export class GroupDriver {
     this.state = new MemberState({ isManual, dropFetched: (held) => this.fetcher.stop(held) });
     const { held } = this.state;
     this.fetcher = new Fetcher(fetching, env, { ...deps, isAssigned: true }, held);
-    this.start = new GroupStart(this.settings, options.topics, env, deps);
+    this.start = new GroupStart(this.settings, options.topics, deps);
     this.commits = new GroupCommits(
       () => held.all,
       (commits) => this.#session!.commit(commits),

@@ -1,30 +1,23 @@
 import { types } from 'node:util';
-import type { Timer } from '../../env/ports.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
 import type { Admin } from '../api/admin.ts';
 import type { StartPosition } from '../api/consumer.ts';
-import type { ClientEnv } from '../client-env.ts';
 import { hasPartition, isUnknownTopic, type TopicMetadata } from '../cluster/cluster-metadata.ts';
 import type { ConsumerDeps } from '../consumer/consumer.ts';
 import type { LookupPartition } from '../consumer/offset-lookup.ts';
 import { VarveError } from '../errors.ts';
 import type { GroupSettings } from './group-options.ts';
-import { matcherOf, mayMatchMore, missedBy } from './topic-pattern.ts';
+import { matcherOf } from './topic-pattern.ts';
 
 export interface GroupDeps extends ConsumerDeps {
   readonly admin: Admin;
 }
 
-const PATTERN_CHECK_MS = 60_000;
-/** The most topics that one warning names. */
-const NAMED_MAX = 10;
-
 /** Finds out what a member reads, and where it begins. */
 export class GroupStart {
   readonly #settings: GroupSettings;
   readonly #topics: readonly string[] | RegExp;
-  readonly #env: ClientEnv;
   readonly #deps: GroupDeps;
   readonly #closed = new AbortController();
   #isPrepared = false;
@@ -33,19 +26,11 @@ export class GroupStart {
    * index.
    */
   readonly #ends = new Map<string, number>();
-  #patternCheck: Timer | undefined;
 
-  constructor(
-    settings: GroupSettings,
-    topics: readonly string[] | RegExp,
-    env: ClientEnv,
-    deps: GroupDeps,
-  ) {
+  constructor(settings: GroupSettings, topics: readonly string[] | RegExp, deps: GroupDeps) {
     this.#settings = settings;
     this.#topics = topics;
-    this.#env = env;
     this.#deps = deps;
-    if (types.isRegExp(topics) && mayMatchMore(topics)) void this.#checkPattern(topics);
   }
 
   get isPrepared(): boolean {
@@ -138,7 +123,6 @@ export class GroupStart {
   /** Ends the look-ups that are under way. */
   close(): void {
     this.#closed.abort();
-    this.#patternCheck?.cancel();
   }
 
   /** Whether an error only says that `close` has ended a look-up. */
@@ -199,27 +183,6 @@ export class GroupStart {
     const topics = await this.#deps.admin.listTopics(this.#limits);
     // The coordinator leaves out internal topics, too.
     return topics.map(({ name }) => name).filter((name) => !name.startsWith('__'));
-  }
-
-  /**
-   * Looks for topics that the application may expect to get and does not, until it has warned once.
-   */
-  async #checkPattern(pattern: RegExp): Promise<void> {
-    // The next check makes up for one that fails.
-    const missed = missedBy(pattern, await this.#allNames().catch(() => []));
-    if (this.#closed.signal.aborted) return;
-    if (missed.length > 0) {
-      this.#deps.logger.warn(
-        { expression: `${pattern}`, topics: missed.slice(0, NAMED_MAX) },
-        'these topics are not read: an expression without ^ or $ has to match the whole name',
-      );
-      return;
-    }
-    this.#patternCheck = this.#env.timers.after(
-      PATTERN_CHECK_MS,
-      () => void this.#checkPattern(pattern),
-    );
-    this.#patternCheck.unref();
   }
 }
 

@@ -141,10 +141,13 @@ export class HeldPartition extends PartitionReader {
     this.#unreadable = offset;
   }
 
-  /** False for a record that this member cannot have given to the application. */
+  /** The offset after the last record that this member may have given to the application. */
+  get metTo(): number {
+    return Math.max(this.#reached, this.position, this.#movedBackFrom);
+  }
+
   hasMet(offset: number): boolean {
-    const met = Math.max(this.#reached, this.position, this.#movedBackFrom);
-    return offset < met || offset === this.#unreadable;
+    return offset < this.metTo || offset === this.#unreadable;
   }
 
   /**

@@ -48,6 +48,8 @@ export class MemberState {
   #waitsForBegun = true;
   #hasStoppedWaiting = false;
   readonly #paused = new Set<string>();
+  /** `metTo` of the partitions that this member has held before. */
+  readonly #metBefore = new Map<string, number>();
   /** The partitions given back when the member went idle, until it joins again. */
   #givenBack: readonly HeldPartition[] = [];
   #recalls = 0;
@@ -120,6 +122,11 @@ export class MemberState {
   givenBack({ topic, partition }: TopicPartition): HeldPartition | undefined {
     if (this.isClosing) return undefined;
     return this.#givenBack.find((held) => held.topic === topic && held.partition === partition);
+  }
+
+  /** Whether the application can have got a record, also before it lost and regained the partition. */
+  hasMet(held: HeldPartition, offset: number): boolean {
+    return held.hasMet(offset) || offset < (this.#metBefore.get(partitionKey(held)) ?? 0);
   }
 
   /** The step is over, whether it has succeeded or not: other members wait for the partitions. */
@@ -333,9 +340,10 @@ export class MemberState {
   #remove(held: HeldPartition): void {
     this.held.remove(held);
     held.isLost = true;
+    const key = partitionKey(held);
+    this.#metBefore.set(key, Math.max(held.metTo, this.#metBefore.get(key) ?? 0));
     // The group has reassigned it to this member already, with an offset from before the last
     // commit.
-    const key = partitionKey(held);
     const again = this.#assigned.get(key);
     if (again === undefined || held.stored === undefined) return;
     const { offset: committedOffset, metadata: committedMetadata } = held.stored;

@@ -6,12 +6,11 @@ const PART = /\\.|\[(?:\\.|[^\]\\])*\]|([$^])/gsu;
 const isAnchored = ({ source }: RegExp): boolean =>
   [...source.matchAll(PART)].some(([, anchor]) => anchor !== undefined);
 
-/**
- * With `^` or `$` an expression matches as in JavaScript. Without them it has to match the whole
- * name, as in Kafka.
- */
-const wholeSource = (topics: RegExp): string =>
-  isAnchored(topics) ? `.*(?:${topics.source}).*` : topics.source;
+/** Such as `.*` or `.*-eu.*`: it matches a part of a name only if it matches the whole name. */
+const OPEN_ENDED = /^\.[*+]([^|]*[^|\\]\.[*+])?$/;
+
+/** An expression that matches a whole name wherever `topics` matches in JavaScript. */
+const wholeSource = ({ source }: RegExp): string => `.*(?:${source}).*`;
 
 /** The expression for the coordinator, which matches whole names with RE2. */
 export function brokerPattern(topics: RegExp): string {
@@ -20,20 +19,15 @@ export function brokerPattern(topics: RegExp): string {
   if (refused !== '') {
     throw argumentError(`option \`topics\` cannot have the flag '${refused}'; leave it out`);
   }
+  if (!isAnchored(topics) && !OPEN_ENDED.test(topics.source))
+    throw argumentError(
+      `option \`topics\` is ${topics}, which in JavaScript matches any part of a name, and in Kafka only a whole one; say which with ^ and $, as in /^(?:${topics.source})$/`,
+    );
   return `${topics.ignoreCase ? '(?i)' : ''}${wholeSource(topics)}`;
 }
 
 /** Whether the group reads a topic. */
-export function matcherOf(topics: RegExp): (name: string) => boolean {
-  const whole = new RegExp(`^(?:${wholeSource(topics)})$`, topics.flags.replace('g', ''));
-  return (name) => whole.test(name);
-}
-
-/** Whether JavaScript may match names that the group does not read. */
-export const mayMatchMore = (topics: RegExp): boolean => !isAnchored(topics);
-
-/** The names that JavaScript matches and the group does not read. */
-export function missedBy(topics: RegExp, names: readonly string[]): string[] {
-  const isRead = matcherOf(topics);
-  return names.filter((name) => name.search(topics) >= 0 && !isRead(name));
-}
+export const matcherOf =
+  (topics: RegExp): ((name: string) => boolean) =>
+  (name) =>
+    name.search(topics) >= 0;

@@ -236,7 +236,7 @@ test.each(ways)('%s: finish passes an unreadable record', async (_, read) => {
   expect(seen).toEqual([1, 3]);
 });
 
-test('a seek beyond the end is refused, and a commit of the next offset gets a warning', async () => {
+test('a seek beyond the end is refused, and so is a commit of the next offset', async () => {
   const { send, join, pass, run, failure, warnings } = await groupWorld();
   await send([1, 2]);
   const member = join({ commit: 'manual' });
@@ -245,8 +245,9 @@ test('a seek beyond the end is refused, and a commit of the next offset gets a w
   expect((await failure(member.seek({ ...T0, offset: 3 }))).message).toContain('ends at offset 2');
   await run(member.commit({ ...T0, offset: 1 }));
   expect([seen, warnings()]).toEqual([[1, 2], []]);
-  await run(member.commit({ ...T0, offset: 2 }));
-  expect(warnings()).toEqual([expect.stringContaining('not the offset after it')]);
+  expect((await failure(member.commit({ ...T0, offset: 2 }))).message).toContain(
+    'not the offset after it',
+  );
 });
 
 test('arguments of the wrong kind are named', async () => {

@@ -57,3 +57,33 @@ test('a signal ends the loop with its reason, also amid a batch', async () => {
   };
   expect([(await failure(work())).message, seen]).toEqual(['enough', [0, 1]]);
 });
+
+test('a commit of the next offset, as in other clients, is refused and skips nothing', async () => {
+  const { send, join, pass, run } = await groupWorld();
+  await send(numbers(0, 3));
+  const member = join({ commit: 'manual' });
+  const work = async () => {
+    for await (const record of member)
+      await member.commit({ ...record, offset: record.offset + 1 });
+  };
+  await expect(run(work())).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
+  await run(member.close());
+  const values = valuesOf(join());
+  await pass(2_000);
+  expect(values).toEqual([0, 1, 2]);
+});
+
+test('a record may be committed after its partition was given back and has returned', async () => {
+  const { send, join, pass, run, offsets } = await groupWorld();
+  await send(numbers(0, 5));
+  const member = join({ commit: 'manual' });
+  const third = async () => {
+    for await (const record of member) if (record.value === 2) return record;
+  };
+  const record = await run(third());
+  await pass(120_000);
+  const again = member[Symbol.asyncIterator]();
+  expect((await run(again.next())).value.offset).toBe(0);
+  await run(member.commit(record));
+  expect(await offsets()).toEqual([3]);
+});

@@ -15,8 +15,15 @@ test('nothing is lost by default: a new group begins with the first record', () 
 });
 
 test('an expression is passed on as text', () => {
-  const { session } = settingsOf({ topics: /orders-.*/ });
-  expect(session).toMatchObject({ topics: [], topicPattern: 'orders-.*' });
+  const { session } = settingsOf({ topics: /^orders-/ });
+  expect(session).toMatchObject({ topics: [], topicPattern: '.*(?:^orders-).*' });
+});
+
+test('an expression is refused if JavaScript and Kafka could read it differently', () => {
+  for (const topics of [/shop-/, /shop-.*/, /.*-eu/, /.*a|b.*/, /[^a]/, /.*\.*/])
+    expect(() => settingsOf({ topics })).toThrow('say which with ^ and $');
+  for (const topics of [/.*/, /.+/, /.*-eu-.*/, /-eu$/])
+    expect(settingsOf({ topics })).toBeDefined();
 });
 
 test.each([

@@ -39,15 +39,15 @@ test('a group that retention has passed goes on at the oldest record, with a war
 });
 
 test.each([
-  [/^orders-/, ['orders-eu'], 0],
-  [/-eu$/, ['old-orders-eu', 'orders-eu'], 0],
-  [/^ORDERS/i, ['orders-eu'], 0],
-  [/orders-[^u].*/, ['orders-eu'], 1],
-])('%s matches %j', async (topics, expected, warningCount) => {
+  [/^orders-/, ['orders-eu']],
+  [/-eu$/, ['old-orders-eu', 'orders-eu']],
+  [/^ORDERS/i, ['orders-eu']],
+  [/.*ders-.*/, ['old-orders-eu', 'orders-eu']],
+])('%s matches %j', async (topics, expected) => {
   const { cluster, join, pass, warnings } = await groupWorld();
   for (const name of ['orders-eu', 'old-orders-eu']) await cluster.addTopic(name);
   const member = join({ topics, from: 'latest' });
   await pass(1_000);
   expect(member.assignment.map(({ topic }) => topic).sort()).toEqual(expected);
-  expect(warnings()).toHaveLength(warningCount);
+  expect(warnings()).toEqual([]);
 });

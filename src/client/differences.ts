@@ -2,10 +2,7 @@ import { isDeepStrictEqual, types } from 'node:util';
 
 /** A place where two values differ. */
 export interface Difference {
-  /**
-   * The path of the value, such as `.items[].price`. It has no index, so all items of a list share
-   * one warning.
-   */
+  /** The path of the value, such as `.items[].price`. */
   readonly place: string;
   readonly was: unknown;
   readonly is: unknown;
@@ -13,7 +10,6 @@ export interface Difference {
 
 /** Keeps the walks within the stack. What lies deeper counts as different. */
 const MAX_DEPTH = 1_000;
-const MAX_DIFFERENCES = 100;
 
 /** Under Jest, `Object.prototype` of the application is not ours. */
 export function isPlain(value: object): value is Record<string, unknown> {
@@ -22,46 +18,72 @@ export function isPlain(value: object): value is Record<string, unknown> {
 }
 
 /** A plain object, or an instance of a class that keeps its data in fields. */
-const hasFields = (value: unknown): value is Record<string, unknown> =>
+export const hasFields = (value: unknown): value is Record<string, unknown> =>
   Object.prototype.toString.call(value) === '[object Object]';
 
-/** Whether JSON's form of an object is the usual one: its fields, or what its `toJSON` gives. */
-export function hasJsonForm(value: unknown): boolean {
-  if (types.isDate(value)) return !Number.isNaN(value.getTime());
-  return hasFields(value) || typeof Object(value).toJSON === 'function';
+/** A part of a value that JSON cannot store. */
+export interface Loss {
+  /** As in `Difference`. */
+  readonly place: string;
+  readonly kind: string;
 }
 
 /**
- * Whether JSON reads a value back as it is.
- *
- * @param allows that an undefined field goes missing; with `forms`, also the form of `hasJsonForm`
+ * The first part of a value whose content JSON would lose. JSON's usual forms are no loss: what
+ * `toJSON` gives, the fields of an instance, and no field for one that is undefined.
  */
-// Hot path: it allocates nothing.
-export function survivesJson(
-  value: unknown,
-  allows: 'nothing' | 'missing' | 'forms',
-  depth = 0,
-): boolean {
-  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;
-  if (typeof value !== 'object') return Number.isFinite(value);
-  if (depth === MAX_DEPTH) return false;
-  const allowsForms = allows === 'forms';
+// Hot path: it allocates only for a loss.
+export function lostInJson(value: unknown, depth = 0): Loss | undefined {
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return undefined;
+  if (typeof value !== 'object') return Number.isFinite(value) ? undefined : lossOf(value);
+  if (depth === MAX_DEPTH) return TOO_DEEP;
   if ('toJSON' in value && typeof value.toJSON === 'function')
-    return allowsForms && hasJsonForm(value);
+    return types.isDate(value) && Number.isNaN(value.getTime()) ? INVALID_DATE : undefined;
   if (Array.isArray(value)) {
-    for (const item of value) if (!survivesJson(item, allows, depth + 1)) return false;
-    return true;
+    for (const item of value) {
+      const lost = lostInJson(item, depth + 1);
+      if (lost !== undefined) return within('[]', lost);
+    }
+    return undefined;
   }
-  if (!isPlain(value) && !(allowsForms && hasFields(value))) return false;
+  if (!isPlain(value) && !(hasFields(value) && Object.keys(value).length > 0)) return lossOf(value);
   for (const name in value) {
     const field = value[name];
-    if (field === undefined && allows !== 'nothing') continue;
-    if (!survivesJson(field, allows, depth + 1)) return false;
+    const lost = field === undefined ? undefined : lostInJson(field, depth + 1);
+    if (lost !== undefined && Object.hasOwn(value, name)) return within(stepTo(name), lost);
   }
+  return undefined;
+}
+
+const lossOf = (value: unknown): Loss => ({ place: '', kind: kindOf(value) });
+const INVALID_DATE: Loss = { place: '', kind: 'an invalid Date' };
+const TOO_DEEP: Loss = {
+  place: '',
+  kind: `circular, or nested more than ${MAX_DEPTH} levels deep`,
+};
+
+const within = (step: string, lost: Loss): Loss =>
+  lost === TOO_DEEP ? lost : { ...lost, place: `${step}${lost.place}` };
+
+/** Whether two values are equal, and made only of what JSON reads back exactly. */
+// Hot path: it allocates nothing.
+export function isSamePlainJson(one: unknown, other: unknown, depth = 0): boolean {
+  if (typeof one === 'string' || typeof one === 'boolean' || one === null) return one === other;
+  if (typeof one !== 'object') return Number.isFinite(one) && one === other;
+  if (typeof other !== 'object' || other === null || depth === MAX_DEPTH) return false;
+  if (Array.isArray(one)) {
+    if (!Array.isArray(other) || one.length !== other.length) return false;
+    for (let at = 0; at < one.length; at++)
+      if (!isSamePlainJson(one[at], other[at], depth + 1)) return false;
+    return true;
+  }
+  if (!isPlain(one) || !isPlain(other)) return false;
+  for (const name in one) if (!isSamePlainJson(one[name], other[name], depth + 1)) return false;
+  for (const name in other) if (!Object.hasOwn(one, name)) return false;
   return true;
 }
 
-/** The first places where two values differ. A missing field equals one that is undefined. */
+/** The places where two values differ. A missing field equals one that is undefined. */
 export function differences(before: unknown, after: unknown): Difference[] {
   const found = new Map<string, Difference>();
   const path: (string | undefined)[] = [];
@@ -69,8 +91,7 @@ export function differences(before: unknown, after: unknown): Difference[] {
   const compared = new Map<unknown, unknown>();
   const differ = (was: unknown, is: unknown): void => {
     const place = path.map((name) => (name === undefined ? '[]' : stepTo(name))).join('');
-    const id = `${place} ${kindOf(was)} ${kindOf(is)}`;
-    if (found.size < MAX_DIFFERENCES) found.set(id, { place, was, is });
+    found.set(`${place} ${kindOf(was)} ${kindOf(is)}`, { place, was, is });
   };
   const descend = (name: string | undefined, was: unknown, is: unknown): void => {
     path.push(name);

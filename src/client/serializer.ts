@@ -7,8 +7,8 @@ import type {
 import type { StandardSchemaV1 } from './api/standard-schema.ts';
 import { argumentError, VarveError } from './errors.ts';
 import { handled, isPromise } from './is-promise.ts';
-import { jsonEncoder, jsonText, type ReadBack, schemaEncoder, wrongType } from './json-encoders.ts';
-import { oneOf, onlyKnown } from './options.ts';
+import { failure, jsonText, schemaEncoder, wrongType } from './json-encoders.ts';
+import { halfSurrogate, oneOf, onlyKnown } from './options.ts';
 import { describeIssues } from './standard-schema.ts';
 
 /** This symbol marks the schemas that `json` returns, also for another copy of this package. */
@@ -36,27 +36,25 @@ export function json(schema?: StandardSchemaV1, options?: JsonOptions): Serializ
   return Object.assign({ '~standard': standard }, { [STORE]: store });
 }
 
-export type Encoder = (value: unknown, topic: string) => Uint8Array | Promise<Uint8Array>;
+export type Encoder = (value: unknown) => Uint8Array | Promise<Uint8Array>;
 export type Decoder = (bytes: Uint8Array) => unknown;
 
 /** @param what `key` or `value`, for messages */
-export function encoderOf(serialization: Serialization, what: string, readBack: ReadBack): Encoder {
+export function encoderOf(serialization: Serialization, what: string): Encoder {
   if (serialization === 'bytes' || serialization === 'string') {
     const wanted = serialization === 'bytes' ? 'a Uint8Array or a string' : 'a string';
-    return (value, topic) => {
+    return (value) => {
       if (serialization === 'bytes' && value instanceof Uint8Array) return value;
       if (typeof value !== 'string') throw wrongType(what, wanted, value);
-      if (readBack.isStrict && !value.isWellFormed())
-        readBack.warn(`the ${what} has half a surrogate pair, which is read back as U+FFFD`, topic);
+      if (!value.isWellFormed()) throw failure(halfSurrogate(`the ${what}`));
       return encodeUtf8(value);
     };
   }
-  const isJson = serialization === 'json' || Object(serialization).serialize === serializeJson;
-  if (!isJson && isSerializer(serialization)) return (value) => serialization.serialize(value);
-  const textOf = isJson
-    ? jsonEncoder(what, readBack)
-    : schemaEncoder(schemaOf(serialization, what), Object(serialization)[STORE], what, readBack);
-  return (value, topic) => encodeUtf8(textOf(value, topic));
+  if (serialization === 'json' || Object(serialization).serialize === serializeJson)
+    return (value) => encodeUtf8(jsonText(value, what));
+  if (isSerializer(serialization)) return (value) => serialization.serialize(value);
+  const textOf = schemaEncoder(schemaOf(serialization, what), Object(serialization)[STORE], what);
+  return (value) => encodeUtf8(textOf(value));
 }
 
 /** The decoder returns a promise if the serializer or schema is asynchronous. */
@@ -133,10 +131,10 @@ export function serializationError(failure: unknown, subject: string): VarveErro
 // `Buffer.from` takes short texts from a pool, which is several times cheaper than `TextEncoder`.
 const encodeUtf8 = (text: string): Uint8Array => Buffer.from(text, 'utf8');
 
-const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
+const utf8 = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
 const decodeUtf8 = (bytes: Uint8Array): string => utf8.decode(bytes);
 /** Drops a byte order mark, which `JSON.parse` refuses. */
-const unmarkedUtf8 = new TextDecoder();
+const unmarkedUtf8 = new TextDecoder('utf-8', { fatal: true });
 const decodeJson = (bytes: Uint8Array): unknown => JSON.parse(unmarkedUtf8.decode(bytes));
 
 /** Applications that are not type-checked may give anything. */

@@ -4,23 +4,19 @@
 const MIN_SECONDS = 1e9;
 const MAX_SECONDS = 1e10;
 
-/** ICU reads these abbreviations as Java once did, and not as people use them. */
-const MISREAD_ZONES: ReadonlyMap<string, readonly [means: string, likely: string]> = new Map([
-  ['ACT', ['Australia/Darwin', 'Australia/Sydney']],
-  ['ART', ['Africa/Cairo', 'America/Argentina/Buenos_Aires']],
-  ['AST', ['America/Anchorage', 'America/Halifax']],
-  ['BST', ['Asia/Dhaka', 'Europe/London']],
-  ['NST', ['Pacific/Auckland', 'America/St_Johns']],
-  ['SST', ['Pacific/Guadalcanal', 'Pacific/Pago_Pago']],
-]);
-
-/** These may be meant as they are read. */
-const AMBIGUOUS_ZONES: ReadonlyMap<string, string> = new Map([
+/** What ICU makes of these abbreviations. People often mean another zone, or daylight saving. */
+const MISREAD_ZONES: ReadonlyMap<string, string> = new Map([
+  ['ACT', 'Australia/Darwin'],
+  ['ART', 'Africa/Cairo'],
+  ['AST', 'America/Anchorage'],
+  ['BST', 'Asia/Dhaka'],
   ['CST', 'America/Chicago'],
   ['ECT', 'Europe/Paris'],
   ['EST', 'UTC-5 without daylight saving time'],
   ['IST', 'Asia/Kolkata'],
   ['MST', 'UTC-7 without daylight saving time'],
+  ['NST', 'Pacific/Auckland'],
+  ['SST', 'Pacific/Guadalcanal'],
 ]);
 
 interface CronRule {
@@ -30,8 +26,12 @@ interface CronRule {
 
 const fieldsOf = (cron: string): string[] => cron.trim().split(/\s+/, 8);
 
-/** Why a due time is refused, if it is in Unix seconds. A test's fake clock may really be in 1970. */
-export function secondsMistake(name: string, at: number, nowMs: number): string | undefined {
+/** Why a time is refused, if it is in Unix seconds. A test's fake clock may really be in 1970. */
+export function secondsMistake(
+  name: string,
+  at: number,
+  nowMs: number = MAX_SECONDS,
+): string | undefined {
   if (!(at >= MIN_SECONDS && at < MAX_SECONDS && nowMs >= MAX_SECONDS)) return undefined;
   return `${name} is ${at}, which is in 1970 and looks like Unix seconds; give milliseconds: ${Math.round(at * 1000)}`;
 }
@@ -42,24 +42,14 @@ export function ruleMistake({ cron, timeZone }: CronRule): string | undefined {
   // EventBridge needs a `?` as its day or weekday. Here those fields are the hour and the month.
   if (fields.length === 6 && (fields[2] === '?' || fields[4] === '?'))
     return `cron ${JSON.stringify(cron.slice(0, 256))} looks like EventBridge's, which ends with the year, but six fields begin with the second here; give five fields, and weekdays by name, such as "30 2 * * MON"`;
-  const zone = MISREAD_ZONES.get(timeZone.toUpperCase());
-  return (
-    zone && `the time zone ${timeZone} means ${zone[0]}; give an IANA name, such as ${zone[1]}`
-  );
-}
-
-/** Warnings about a rule that a broker has accepted. */
-export function* ruleWarnings(rule: CronRule): Generator<string> {
-  const { cron, timeZone } = rule;
-  const mistake = ruleMistake(rule);
-  if (mistake !== undefined) yield mistake;
-  const fields = fieldsOf(cron);
   if (fields.at(-3) === '?' && /(^|[,-])\d/.test(fields.at(-1)!))
-    yield `in cron "${cron}" weekday 1 is Monday, but Quartz and EventBridge count from Sunday; give weekdays by name, such as MON`;
+    return `in cron ${JSON.stringify(cron.slice(0, 256))} weekday 1 is Monday, but Quartz and EventBridge count from Sunday; give weekdays by name, such as MON`;
   const [, sign, hours] = /^Etc\/GMT([+-])([1-9]\d?)$/i.exec(timeZone) ?? [];
   const meaning = sign
     ? `UTC${sign === '+' ? '-' : '+'}${hours}`
-    : AMBIGUOUS_ZONES.get(timeZone.toUpperCase());
-  if (meaning !== undefined)
-    yield `the time zone ${timeZone} means ${meaning}; give the IANA name of a place, such as America/New_York`;
+    : MISREAD_ZONES.get(timeZone.toUpperCase());
+  return (
+    meaning &&
+    `the time zone ${timeZone} means ${meaning}; give the IANA name of a place, such as Europe/London`
+  );
 }

@@ -276,6 +276,7 @@ const all: readonly Suite[] = [
   property('changing-requests', 1),
   property('classic-group', 300),
   property('codec', 1),
+  property('read-back', 1),
   property('compaction', 60),
   property('compression', 1),
   property('coordinator', 1),

@@ -77,24 +77,22 @@ const { object } = fc.letrec((tie) => ({
     .map(objectOf),
 }));
 
-/** Without what no program tells apart: the sign of zero, missing and undefined, no prototype. */
-function normal(value) {
-  if (Array.isArray(value)) return Array.from(value, normal);
+/**
+ * Without what no program tells apart: the sign of zero, missing and undefined, no prototype.
+ * `asJson` also puts its JSON in the place of a Date.
+ */
+function normal(value, asJson) {
+  if (asJson && value?.toJSON instanceof Function) return value.toJSON();
+  if (Array.isArray(value)) return Array.from(value, (item) => normal(item, asJson));
   if (typeof value !== 'object' || value === null) return value === 0 ? 0 : value;
   if (![null, Object.prototype].includes(Object.getPrototypeOf(value))) return value;
   const fields = Object.entries(value).filter(([, field]) => field !== undefined);
-  return Object.fromEntries(fields.map(([name, field]) => [name, normal(field)]));
+  return Object.fromEntries(fields.map(([name, field]) => [name, normal(field, asJson)]));
 }
 
 /** Writes a value and reads it twice. `outputOf` says what a reader should get. */
-function outcomeOf(value, serialization, outputOf) {
-  const warnings = [];
-  const codec = new KeyCodec(
-    't',
-    { value: serialization },
-    (text) => warnings.push(text),
-    (decode) => decode,
-  );
+function outcomeOf(value, serialization, outputOf, asJson = true) {
+  const codec = new KeyCodec('t', { value: serialization }, (decode) => decode);
   let bytes: Uint8Array;
   try {
     bytes = codec.value(value);
@@ -104,10 +102,9 @@ function outcomeOf(value, serialization, outputOf) {
   }
   const wanted = outputOf();
   const [first, second] = [1, 2].map(() => ++now && codec.valueOf({ value: bytes, offset: 0 }, 0));
-  if (warnings.length > 0) return 'warned';
   expect(Buffer.from(bytes).includes(SECRET)).toBe(false);
   for (const other of [second, wanted])
-    expect(isDeepStrictEqual(normal(first), normal(other))).toBe(true);
+    expect(isDeepStrictEqual(normal(first, asJson), normal(other, asJson))).toBe(true);
   return 'equal';
 }
 
@@ -122,23 +119,23 @@ function outcomesOf(cases, run) {
 
 const schemaCases = object.chain((schema) => schema.values.map((value) => ({ schema, value })));
 
-test('JSON reads back equal, or is refused, or is warned of', () => {
+test('JSON reads back equal, or is refused', () => {
   const run = (value) => outcomeOf(value, 'json', () => value);
-  expect(outcomesOf(anything, run)).toEqual(['equal', 'refused', 'warned']);
+  expect(outcomesOf(anything, run)).toEqual(['equal', 'refused']);
 });
 
-test.each(['zod', 'valibot'])('so does a value with a schema of %s', (library) => {
-  const run = ({ schema: { [library]: schema }, value }) =>
-    outcomeOf(value, schema, () => schema['~standard'].validate(value).value);
-  expect(outcomesOf(schemaCases, run)).toEqual(['equal', 'refused', 'warned']);
-});
-
-test.each(['zod', 'valibot'])('an output of %s reads back equal, or is refused', (library) => {
+test.each(
+  ['zod', 'valibot'].flatMap((library) => [
+    [library, 'default'],
+    [library, 'output'],
+  ]),
+)('so does the output of a schema of %s, with the store %s', (library, store) => {
   const run = ({ schema: { [library]: schema }, value }) => {
     const outputs = [];
     const validate = (given) => outputs[outputs.push(schema['~standard'].validate(given)) - 1];
     const recorded = { '~standard': { version: 1, vendor: library, validate } };
-    return outcomeOf(value, json(recorded, { store: 'output' }), () => outputs[0].value);
+    const serialization = store === 'default' ? recorded : json(recorded, { store });
+    return outcomeOf(value, serialization, () => outputs[0].value, store === 'default');
   };
   expect(outcomesOf(schemaCases, run)).toEqual(['equal', 'refused']);
 });

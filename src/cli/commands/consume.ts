@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { Client } from '../../client/main.ts';
+import { secondsMistake } from '../../codec/schedule-input.ts';
 import type { Timer } from '../../env/ports.ts';
 import { addConnection, addLineFormat, type OptionsOf } from '../arguments/declare.ts';
 import { anyNumber, someText, startPosition, wholeNumber } from '../arguments/option-values.ts';
@@ -209,6 +210,6 @@ async function checkStart(
   if (asked.length === 0 || from.offset <= last) return;
   throw new CommandError(
     ExitCode.refused,
-    `${topic} ends at offset ${last}, before ${from.offset}; if that is a time, write ${from.offset}ms`,
+    `${topic} ends at offset ${last}, before ${from.offset}; if that is a time, write ${from.offset * (secondsMistake('', from.offset) ? 1000 : 1)}ms`,
   );
 }

@@ -42,7 +42,7 @@ export interface ConsumerOptions<
 > {
   /** The topics, or single partitions, to read. */
   readonly topics: readonly TopicChoice[];
-  /** Where to begin, in every partition; `latest` by default. */
+  /** Where to begin, in every partition; `latest` by default, and `earliest` with `until`. */
   readonly from?: StartPosition;
   /** `end`: stop after the last record that was there at the start. Otherwise go on for ever. */
   readonly until?: 'end';

@@ -63,8 +63,11 @@ export interface EntityOptions<State, Event> extends StateOptions<State, Event> 
 /** `EntityOptions` whose `apply` takes the context of each event. */
 export interface EntityDefinition<State, Event, Key = unknown>
   extends Omit<EntityOptions<State, Event>, 'apply'> {
-  /** Gives `apply` its third argument. It then runs twice for the events of a command. */
-  readonly withContext: true;
+  /**
+   * Whether `apply` gets its third argument; by default, if it declares one. It then runs twice for
+   * the events of a command.
+   */
+  readonly withContext?: boolean;
   /** As in `EntityOptions`, with the context of the event. */
   // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` has this type
   readonly apply: (state: State, event: Event, context: EventContext<Key>) => State | void;

@@ -21,7 +21,10 @@ export interface ProducerRecord<K, V> {
     | Readonly<Record<string, Uint8Array | string | null>>
     | Iterable<readonly [string, Uint8Array | string | null]>
     | readonly OutgoingHeader[];
-  /** Sends the record to this partition, bypassing the partitioner. */
+  /**
+   * Sends the record to this partition, bypassing the partitioner. It does not apply to a record
+   * that was read, which has an `offset`: that one goes where its key belongs.
+   */
   readonly partition?: number;
   /** Ms since 1970; now, if not given. */
   readonly timestampMs?: number;

@@ -31,7 +31,7 @@ export interface JsonOptions {
   /**
    * `output` stores what the schema returns: with its defaults, and without the fields that it
    * drops. A value is refused unless the schema reads it back unchanged. `input` stores what was
-   * given, as a bare schema does, but does not warn of defaults and dropped fields.
+   * given, even with fields that the schema drops, and without its defaults.
    */
   readonly store: 'output' | 'input';
 }
@@ -39,12 +39,12 @@ export interface JsonOptions {
 /**
  * How keys or values are written:
  * - `bytes` (the default): as they are; when sending, a string is taken as UTF-8.
- * - `string`: UTF-8.
- * - `json`: JSON in UTF-8.
- * - a Standard Schema: JSON, checked on both sides. What is sent is the JSON of what was given (the
- *   schema's input), what is read is what the schema makes of it (its output).
- *   `json(schema, { store: 'output' })` sends the output instead. A schema that checks
- *   asynchronously is awaited when reading and refused when sending.
+ * - `string`: UTF-8. Other bytes are unreadable.
+ * - `json`: JSON in UTF-8. What JSON would lose, such as a Map or NaN, is refused.
+ * - a Standard Schema: JSON, checked on both sides. What is stored is the schema's output. If that
+ *   does not read back, as with most transforms, it is the input, unless the schema drops or fills
+ *   in a field. A schema that checks asynchronously is awaited when reading and refused when
+ *   sending.
  * - a pair of functions of your own, which may be asynchronous.
  *
  * `null` is never passed to any of them: it stands for no key, or for a tombstone.

@@ -1,3 +1,4 @@
+import { secondsMistake } from '../../codec/schedule-input.ts';
 import type { ConsumerOptions, StartPosition, TopicChoice } from '../api/consumer.ts';
 import type { Serialization } from '../api/serialization.ts';
 import { argumentError } from '../errors.ts';
@@ -54,7 +55,8 @@ export function consumerSettings(
   defaults: { readonly requestTimeoutMs: number },
 ): ConsumerSettings {
   onlyKnown('a consumer', options, consumerOptionNames);
-  const { from = 'latest', until, checkCrcs = true, onOutOfRange = 'error' } = options;
+  const { until, from = until === 'end' ? 'earliest' : 'latest' } = options;
+  const { checkCrcs = true, onOutOfRange = 'error' } = options;
   const { prefetchBytes = 8 * MIB, maxDecompressedBytes = 64 * MIB } = options;
   const { rack = '' } = options;
   const { isolation = 'read_committed', requestTimeoutMs = defaults.requestTimeoutMs } = options;
@@ -120,9 +122,10 @@ export function startPosition(from: StartPosition, name = 'from'): StartPosition
       return { offset: wholeNumber('an offset to read from', from.offset, { min: 0 }) };
     }
     if ('timestampMs' in from) {
-      return {
-        timestampMs: wholeNumber('a timestampMs to read from', from.timestampMs, { min: 0 }),
-      };
+      const what = 'a timestampMs to read from';
+      const mistake = secondsMistake(what, wholeNumber(what, from.timestampMs, { min: 0 }));
+      if (mistake !== undefined) throw argumentError(mistake);
+      return { timestampMs: from.timestampMs };
     }
     if ('last' in from) return { last: wholeNumber('`last`', from.last, { min: 0 }) };
   }

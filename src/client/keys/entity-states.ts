@@ -1,12 +1,13 @@
 import { orAbort } from '../../env/abortable.ts';
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { CallOptions } from '../api/calls.ts';
+import type { EntityDefinition } from '../api/entity.ts';
 import type { Version } from '../api/keys.ts';
 import type { Deadline } from '../deadline.ts';
 import { wholeNumber } from '../options.ts';
 import type { Key } from './key-codec.ts';
 import type { KeyedTopic, Query } from './keyed-topic.ts';
-import { type Definition, type Known, Reducer } from './reducer.ts';
+import { type Known, Reducer } from './reducer.ts';
 import { Snapshots } from './snapshots.ts';
 
 export interface Loaded<State> {
@@ -38,7 +39,7 @@ export class EntityStates<State, Event> {
   readonly #snapshots: Snapshots | undefined;
   #topicId = '';
 
-  constructor(topic: KeyedTopic, options: Definition<State, Event, never>) {
+  constructor(topic: KeyedTopic, options: EntityDefinition<State, Event, never>) {
     const { cacheSize = 10_000, snapshots } = options;
     this.reducer = new Reducer(topic, options);
     this.#topic = topic;

@@ -12,7 +12,7 @@ import { Append, checkedId, eventNames, outcomeUnknown, serialized } from './app
 import { EntityStates, type Loaded } from './entity-states.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
-import type { Definition, Known } from './reducer.ts';
+import type { Known } from './reducer.ts';
 
 const AFTER_CONFLICT: Backoff = { firstMs: 2, maxMs: 100 };
 const names = {
@@ -35,16 +35,11 @@ export class Entity<State, KeyInput, EventInput, Event>
   readonly #maxAttempts: number;
 
   /** `EventStore.entity` makes entities. */
-  constructor(topic: KeyedTopic, options: Definition<State, Event, never>) {
+  constructor(topic: KeyedTopic, options: api.EntityDefinition<State, Event, never>) {
     onlyKnown('an entity', options, names);
     this.#topic = topic;
     this.#states = new EntityStates(topic, options);
     this.#maxAttempts = wholeNumber('maxAttempts', options.maxAttempts ?? 100, { min: 1 });
-    if (options.apply.length > 2 && options.withContext === undefined)
-      topic.client.warnOnce(
-        `\`apply\` of an entity of ${topic.name} has a third parameter, and gets nothing for it; add \`withContext: true\` for the context of each event, or give the parameter a default value`,
-        topic.name,
-      );
   }
 
   async load(

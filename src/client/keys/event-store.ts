@@ -1,3 +1,4 @@
+import type { EntityDefinition } from '../api/entity.ts';
 import type * as api from '../api/event-store.ts';
 import type {
   Appended,
@@ -23,7 +24,6 @@ import { callingJobOf, eraseKey } from './erase.ts';
 import { headersIn, type Key, type PendingBytes, shownKey } from './key-codec.ts';
 import { POLLS } from './key-stream.ts';
 import { type KeyedTopic, PAGE_EVENTS, type Page } from './keyed-topic.ts';
-import type { Definition } from './reducer.ts';
 
 const appendNames = { expected: true, ...eventNames };
 const readNames = {
@@ -81,11 +81,10 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
         key: key.given as InputOf<K>,
         version: versions.get(key.name) as number,
       }));
-    if (changes.some(({ key, values }) => values.length > 0 && !versions.has(key.name))) {
-      const text =
-        'an `appendMany` has stored nothing, as a write with its id and other keys is stored; give each write an id of its own';
-      this.#topic.client.warnOnce(text, this.#topic.name);
-    }
+    if (changes.some(({ key, values }) => values.length > 0 && !versions.has(key.name)))
+      throw argumentError(
+        `\`appendMany\` has stored nothing in ${this.#topic.name}, as a write with its id and other keys is stored; give each write an id of its own`,
+      );
     return { versions: stored, ...written };
   }
 
@@ -157,7 +156,7 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
   }
 
   entity<State>(
-    options: Definition<State, OutputOf<V>, OutputOf<K>>,
+    options: EntityDefinition<State, OutputOf<V>, OutputOf<K>>,
   ): Entity<State, InputOf<K>, InputOf<V>, OutputOf<V>> {
     return new Entity(this.#topic, options);
   }

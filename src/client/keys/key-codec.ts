@@ -4,7 +4,6 @@ import type { EventHeaders, KeyedOptions } from '../api/keys.ts';
 import type { Serialization } from '../api/serialization.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
-import type { ReadBack } from '../json-encoders.ts';
 import { headersOf } from '../producer/record-encoder.ts';
 import {
   causeOf,
@@ -56,19 +55,13 @@ export class KeyCodec {
    */
   readonly #isConverted: boolean;
 
-  constructor(
-    topic: string,
-    options: CodecOptions,
-    warn: ReadBack['warn'],
-    watched: (decode: Decoder) => Decoder,
-  ) {
+  constructor(topic: string, options: CodecOptions, watched: (decode: Decoder) => Decoder) {
     const { key = 'string', value = 'bytes' } = options;
     this.#topic = topic;
     this.#isConverted = value === 'bytes' || '~standard' in Object(value);
     this.#eventHeaders = checkedEventHeaders(options.eventHeaders);
-    // An entity never reads its key back, so one that its schema cannot read may be meant.
-    this.#encodeKey = encoderOf(key, 'key', { isStrict: false, warn });
-    this.#encodeValue = encoderOf(value, 'value', { isStrict: true, warn });
+    this.#encodeKey = encoderOf(key, 'key');
+    this.#encodeValue = encoderOf(value, 'value');
     this.retriable = {
       key: retriableDecoderOf(key, 'key'),
       value: retriableDecoderOf(value, 'value'),
@@ -173,7 +166,7 @@ export class KeyCodec {
     if (isPromise(given))
       throw argumentError(`a ${what} for ${this.#topic} is a promise; await it first`);
     try {
-      const bytes = encode(given, this.#topic);
+      const bytes = encode(given);
       if (isPromise(bytes)) return promisedBytes(bytes, this.#cannotWrite(what));
       // The bytes leave later, and the application may reuse its buffer meanwhile.
       return Buffer.from(bytes);

@@ -67,7 +67,7 @@ export class KeyedTopic {
     this.name = topicName(name);
     this.client = client;
     const { env, logger } = client.deps;
-    this.codec = new KeyCodec(name, options, client.warnOnce, (decode) =>
+    this.codec = new KeyCodec(name, options, (decode) =>
       watchedDecoder(decode, env, logger, { topic: name }),
     );
     this.#kind = kind;

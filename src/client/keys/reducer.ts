@@ -9,14 +9,6 @@ import { cloneState } from './clone-state.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
 
-/** The options of an entity with a context or without one. */
-export type Definition<State, Event, Key> = Omit<
-  EntityDefinition<State, Event, Key>,
-  'withContext'
-> & {
-  readonly withContext?: boolean;
-};
-
 /** A state that follows from committed events. */
 export interface Known<State> {
   state: State;
@@ -48,9 +40,13 @@ export class Reducer<State, Event> {
   readonly #clone: (state: State) => State;
   readonly #initial: State;
 
-  constructor(topic: Pick<KeyedTopic, 'name' | 'codec'>, options: Definition<State, Event, never>) {
-    const { initial, apply, clone = cloneState, copyState = true, withContext = false } = options;
+  constructor(
+    topic: Pick<KeyedTopic, 'name' | 'codec'>,
+    options: EntityDefinition<State, Event, never>,
+  ) {
+    const { initial, apply, clone = cloneState, copyState = true } = options;
     if (typeof apply !== 'function') throw argumentError('option `apply` must be a function');
+    const { withContext = apply.length > 2 } = options;
     if (typeof clone !== 'function') throw argumentError('option `clone` must be a function');
     if (typeof copyState !== 'boolean')
       throw argumentError('option `copyState` must be true or false');

@@ -10,7 +10,7 @@ import { closedError, type VarveError } from '../errors.ts';
 import { every } from '../every.ts';
 import { andThen } from '../is-promise.ts';
 import { KeyRouter } from '../keys/key-router.ts';
-import { partitionIndex, topicName } from '../options.ts';
+import { topicName } from '../options.ts';
 import { Admission, WHOLE_BATCH } from './admission.ts';
 import { DeduplicatedRecord, deduplicationIdOf } from './deduplicated-record.ts';
 import { ProducerBatch, type ProducerIdentity } from './producer-batch.ts';
@@ -18,7 +18,12 @@ import type { ProducerLimits, ProducerSettings } from './producer-options.ts';
 import { type Admitted, Receipts } from './receipts.ts';
 import { RecordAccumulator } from './record-accumulator.ts';
 import { RecordCopies } from './record-copies.ts';
-import { type AnyOutgoing, RecordEncoder, type Serializers } from './record-encoder.ts';
+import {
+  type AnyOutgoing,
+  RecordEncoder,
+  type Serializers,
+  wantedPartition,
+} from './record-encoder.ts';
 import { ScheduleSender } from './schedule-sender.ts';
 import { Sender } from './sender.ts';
 import { plainWrite, TopicLine, type TopicLineDeps, type Write } from './topic-line.ts';
@@ -79,7 +84,7 @@ export class Outbox {
     const { maxBatchBytes } = deps.limits;
     const copies = new RecordCopies();
     const maxRecordBytes = Math.min(maxBatchBytes, settings.bufferBytes);
-    this.encoder = new RecordEncoder(options, maxRecordBytes, env, { ...deps, copies });
+    this.encoder = new RecordEncoder(options, maxRecordBytes, env, copies);
     this.schedules = new ScheduleSender(settings, env, deps);
     const onEmpty = (): void => this.#noteIdle();
     const calls = new WaitingCalls(settings.deliveryTimeoutMs, env, onEmpty);
@@ -137,7 +142,7 @@ export class Outbox {
   encode(given: AnyOutgoing): EncodedRecord | Promise<EncodedRecord> {
     const topic = topicName(given?.topic);
     const encoded = this.encoder.recordOf(topic, given);
-    const partition = given.partition === undefined ? -1 : partitionIndex(given.partition, topic);
+    const partition = wantedPartition(given, topic);
     const { copies } = this.#parts;
     return andThen(encoded, (record) => ({ topic, record: copies.of(record), partition }));
   }
@@ -194,7 +199,7 @@ export class Outbox {
       signal?.throwIfAborted();
       const topic = topicName(given.topic);
       const record = this.encoder.recordOf(topic, given);
-      const wanted = given.partition === undefined ? -1 : partitionIndex(given.partition, topic);
+      const wanted = wantedPartition(given, topic);
       const id = deduplicationIdOf(given, this.#parts.partitioner !== undefined);
       return id === undefined && !(record instanceof Promise)
         ? this.#lineOf(topic).send(record, wanted, signal)

@@ -1,4 +1,3 @@
-import { ruleWarnings } from '../../codec/schedule-input.ts';
 import { orAbort } from '../../env/abortable.ts';
 import type { Clock } from '../../env/ports.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
@@ -16,7 +15,6 @@ import type { ClientEnv, Tracing } from '../client-env.ts';
 import { Closing } from '../closing.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { closeWith, signalOf, topicName } from '../options.ts';
-import { readBackWarnings } from '../warnings.ts';
 import { Outbox, type ProducerDeps } from './outbox.ts';
 import { producerSettings } from './producer-options.ts';
 import { cancellationOf, entryOf } from './scheduled-record.ts';
@@ -27,7 +25,6 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
 {
   readonly #tracing: Tracing | undefined;
   readonly #clock: Clock;
-  readonly #warn: (text: string, topic: string) => void;
   readonly #outbox: Outbox;
   readonly #onClosed: () => void;
   readonly #closing = new Closing();
@@ -36,7 +33,6 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     const settings = producerSettings(options, deps.limits);
     this.#tracing = env.tracing;
     this.#clock = env.clock;
-    this.#warn = readBackWarnings(deps.logger);
     this.#outbox = new Outbox(options, settings, env, deps);
     this.#onClosed = deps.onClosed;
   }
@@ -116,23 +112,10 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
       const signal = signalOf(call, options);
       signal?.throwIfAborted();
       const topic = topicName(given?.topic);
-      const entry = entryFor(topic);
-      const stored = this.#outbox.schedule(topic, entry, signal);
-      return 'cron' in given || 'everyMs' in given ? this.#warned(entry, stored) : stored;
+      return this.#outbox.schedule(topic, entryFor(topic), signal);
     } catch (error) {
       return Promise.reject(error);
     }
-  }
-
-  /** Warns of a doubtful rule once it is stored. */
-  async #warned(
-    entry: ScheduleEntry | Promise<ScheduleEntry>,
-    stored: Promise<Scheduled>,
-  ): Promise<Scheduled> {
-    const scheduled = await stored;
-    const { repeat } = await entry;
-    for (const warning of repeat ? ruleWarnings(repeat) : []) this.#warn(warning, scheduled.topic);
-    return scheduled;
   }
 
   async #close(signal: AbortSignal): Promise<void> {

@@ -1,15 +1,13 @@
 import type { NewRecord, RecordHeader } from '../../records/record.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { ProducerOptions } from '../api/producer.ts';
 import type { OutgoingHeader, ProducerRecord } from '../api/records.ts';
 import type { Serialization } from '../api/serialization.ts';
 import type { ClientEnv, Tracing } from '../client-env.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { handled, isPromise } from '../is-promise.ts';
-import { onlyKnown, wholeNumber } from '../options.ts';
+import { onlyKnown, partitionIndex, wholeNumber } from '../options.ts';
 import { type Encoder, encoderOf, promisedBytes, serializationError } from '../serializer.ts';
 import { TurnClock } from '../turn-clock.ts';
-import { readBackWarnings } from '../warnings.ts';
 import { ProducerBatch } from './producer-batch.ts';
 import type { RecordCopies } from './record-copies.ts';
 
@@ -35,18 +33,12 @@ export class RecordEncoder {
   readonly #encodeValue: Encoder;
   readonly #maxRecordBytes: number;
 
-  constructor(
-    options: Serializers,
-    maxRecordBytes: number,
-    env: ClientEnv,
-    deps: { logger: Logger; copies: RecordCopies },
-  ) {
+  constructor(options: Serializers, maxRecordBytes: number, env: ClientEnv, copies: RecordCopies) {
     this.#clock = new TurnClock(env);
     this.#tracing = env.tracing;
-    this.#copies = deps.copies;
-    const readBack = { isStrict: false, warn: readBackWarnings(deps.logger) };
-    this.#encodeKey = encoderOf(options.key ?? 'bytes', 'key', readBack);
-    this.#encodeValue = encoderOf(options.value ?? 'bytes', 'value', readBack);
+    this.#copies = copies;
+    this.#encodeKey = encoderOf(options.key ?? 'bytes', 'key');
+    this.#encodeValue = encoderOf(options.value ?? 'bytes', 'value');
     this.#maxRecordBytes = maxRecordBytes;
   }
 
@@ -91,7 +83,7 @@ export class RecordEncoder {
   #encode(what: 'key' | 'value', topic: string, value: unknown): Bytes {
     let bytes: unknown;
     try {
-      bytes = what === 'key' ? this.#encodeKey(value, topic) : this.#encodeValue(value, topic);
+      bytes = what === 'key' ? this.#encodeKey(value) : this.#encodeValue(value);
     } catch (error) {
       throw serializationError(error, cannotWrite(what, topic));
     }
@@ -103,6 +95,13 @@ export class RecordEncoder {
     );
   }
 }
+
+/**
+ * The partition that a record asks for, or -1. One that was read names the partition that it came
+ * from, and its key may belong in another one.
+ */
+export const wantedPartition = (given: Pick<AnyOutgoing, 'partition'>, topic: string): number =>
+  given.partition === undefined || 'offset' in given ? -1 : partitionIndex(given.partition, topic);
 
 const cannotWrite = (what: string, topic: string): string =>
   `cannot write the ${what} of a record for ${topic}`;

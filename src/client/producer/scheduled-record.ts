@@ -12,8 +12,8 @@ import type { RepeatingRecord, Scheduled, ScheduledRecord } from '../api/produce
 import type { ProducerRecord } from '../api/records.ts';
 import { argumentError } from '../errors.ts';
 import { andThen } from '../is-promise.ts';
-import { milliseconds, onlyKnown, partitionIndex, text, wholeNumber } from '../options.ts';
-import { headersOf } from './record-encoder.ts';
+import { milliseconds, onlyKnown, text, wholeNumber } from '../options.ts';
+import { headersOf, wantedPartition } from './record-encoder.ts';
 
 const fields = {
   topic: true,
@@ -44,7 +44,8 @@ export function entryOf<K, V>(
       'a scheduled record takes no `deduplicationId`; with an `id` it replaces one that still waits',
     );
   onlyKnown<object>('a scheduled record', given, 'offset' in given ? fieldsOfRead : fields);
-  const { topic, key = null, headers, partition, id, delayMs, at } = given;
+  const { topic, key = null, headers, id, delayMs, at } = given;
+  const partition = wantedPartition(given, topic);
   const repeat = repeatOf(given);
   if (repeat === undefined && (delayMs === undefined) === (at === undefined))
     throw argumentError(
@@ -68,7 +69,7 @@ export function entryOf<K, V>(
     cancel: false,
     atMs: wholeNumber('`at`', atMs, { min: 0 }),
     delayMs: repeat === undefined ? Math.ceil(delayMs ?? 0) : repeatDelayMs(repeat),
-    partition: partition === undefined ? undefined : partitionIndex(partition, topic),
+    partition: partition < 0 ? undefined : partition,
     key: copyOf(record.key),
     value: copyOf(record.value),
     headers: (own ?? record.headers!).map((header) => ({

@@ -11,7 +11,6 @@ import { VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import { type Delivery, errorText } from '../queue/delivery.ts';
 import { type Encoder, encoderOf, isTransient, promisedBytes } from '../serializer.ts';
-import { readBackWarnings } from '../warnings.ts';
 import {
   ATTEMPT_PREFIX,
   isRequestTo,
@@ -44,8 +43,7 @@ export class Responder {
     this.#topic = replyTopicOf(queue);
     this.#deps = deps;
     this.#mayWarn = onceEvery(BETWEEN_WARNINGS_MS, deps.env.clock);
-    const readBack = { isStrict: false, warn: readBackWarnings(deps.logger) };
-    this.#encode = encoderOf(result, 'result', readBack);
+    this.#encode = encoderOf(result, 'result');
   }
 
   /**
@@ -72,7 +70,7 @@ export class Responder {
 
   async sendResult(request: Request, result: unknown, delivery: Delivery): Promise<void> {
     const isNothing = result === undefined || result === null;
-    const bytes = isNothing ? null : this.#encode(result, this.#topic);
+    const bytes = isNothing ? null : this.#encode(result);
     const value = isPromise(bytes) ? await orAbort(resultBytes(bytes), delivery.signal) : bytes;
     await this.#send(request, value, {});
   }

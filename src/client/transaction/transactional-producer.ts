@@ -10,6 +10,7 @@ import type { ClientEnv } from '../client-env.ts';
 import { Closing } from '../closing.ts';
 import { Deadline } from '../deadline.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
+import { handled } from '../is-promise.ts';
 import { KeyedMutex } from '../keys/keyed-mutex.ts';
 import { closeWith, partitionIndex, signalOf, text, topicName, wholeNumber } from '../options.ts';
 import type { ProducerDeps } from '../producer/outbox.ts';
@@ -217,18 +218,13 @@ export class TransactionalProducer<
   }
 
   /**
-   * Rejects a write after the transaction has ended. Also warns, as the caller might not await it.
+   * Rejects a write after the transaction has ended. If that has committed without it, the rejection
+   * is the only sign of the loss, so it is not marked as handled.
    */
   #refuseLate({ failure }: Writes): Promise<never> {
-    const err = new VarveError(
-      'INVALID_TXN_STATE',
-      'the transaction is over; its function must await all work that uses `tx`',
-    );
-    if (failure === undefined)
-      this.#deps.logger.warn({ err }, 'a write came too late for its transaction');
-    const refusal = Promise.reject(failure === undefined ? err : failure.error);
-    refusal.catch(() => {});
-    return refusal;
+    if (failure !== undefined) return handled(Promise.reject(failure.error));
+    const text = 'the transaction is over; its function must await all work that uses `tx`';
+    return Promise.reject(new VarveError('INVALID_TXN_STATE', text));
   }
 
   async #close(signal: AbortSignal): Promise<void> {

@@ -2,9 +2,7 @@ import * as v from 'valibot';
 import { expect, test } from 'vitest';
 import * as serializer from '../../../src/client/serializer.ts';
 
-const { decoderOf, serializationError } = serializer;
-const encoderOf = (serialization, what) =>
-  serializer.encoderOf(serialization, what, { isStrict: false, warn: expect.unreachable });
+const { decoderOf, encoderOf, serializationError } = serializer;
 const utf8 = (text: string) => new TextEncoder().encode(text);
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 
@@ -21,6 +19,14 @@ test('strings and JSON come back as they went', () => {
   expect(decoderOf('json', 'value')(encoderOf('json', 'value')(value))).toEqual(value);
 });
 
+test.for(['string', 'json'])('%s refuses bytes that are not UTF-8', (serialization) => {
+  expect(() => decoderOf(serialization, 'key')(Uint8Array.of(0x22, 0xff, 0x22))).toThrow('utf-8');
+});
+
+test('half a surrogate pair is refused, as UTF-8 cannot store it', () => {
+  expect(() => encoderOf('string', 'key')('\ud83d')).toThrow('the key has half a surrogate pair');
+});
+
 test('a byte order mark is part of a string', () => {
   expect(decoderOf('string', 'value')(utf8('\u{feff}x'))).toBe('\u{feff}x');
 });
@@ -30,7 +36,9 @@ test('a value of the wrong type is refused with what is right', () => {
     'the key is of type number and must be a string',
   );
   expect(() => encoderOf('bytes', 'value')({})).toThrow('a Uint8Array or a string');
-  expect(() => encoderOf('json', 'value')(undefined)).toThrow('something that JSON can express');
+  expect(() => encoderOf('json', 'value')(undefined)).toThrow(
+    'value is undefined, which JSON cannot store',
+  );
 });
 
 test('functions of the program are used as they are', () => {

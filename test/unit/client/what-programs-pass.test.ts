@@ -134,3 +134,32 @@ test.each([
   const good = numbers(0, 100).filter((at) => !bad.includes(at));
   expect((await cluster.values('c')).map(Number)).toEqual([...good, ...good]);
 });
+
+test('a record that was read goes to the partition of its new key', async () => {
+  const { client, admin, send, run, pass } = await groupWorld(4);
+  await run(admin.createTopic({ name: 'by-customer', partitionCount: 3 }));
+  await send(numbers(0, 4), (partition) => ({ partition }));
+  const producer = client.producer();
+  for (const record of await run(Array.fromAsync(client.consumer({ ...all, topics: ['t'] })))) {
+    const forwarded = { ...record, topic: 'by-customer', key: 'ann' };
+    await run(producer.send(forwarded));
+    await run(producer.schedule({ ...forwarded, delayMs: 1 }));
+  }
+  await pass(5_000);
+  const records = await run(Array.fromAsync(client.consumer({ ...all, topics: ['by-customer'] })));
+  expect(records.map(({ partition }) => partition)).toEqual(
+    Array(8).fill(partitionForKey('ann', 3)),
+  );
+});
+
+test("`until: 'end'` alone reads all records, and a time in seconds is refused", async () => {
+  const { client, send, run } = await groupWorld();
+  await send(numbers(0, 3));
+  expect(await run(Array.fromAsync(client.consumer({ topics: ['t'], until: 'end' })))).toHaveLength(
+    3,
+  );
+  const from = { timestampMs: 1_769_860_800 };
+  expect(() => client.consumer({ topics: ['t'], from })).toThrow(
+    'give milliseconds: 1769860800000',
+  );
+});

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { nextCronTime } from '../../../src/codec/cron.ts';
-import { ruleMistake, ruleWarnings, secondsMistake } from '../../../src/codec/schedule-input.ts';
+import { ruleMistake, secondsMistake } from '../../../src/codec/schedule-input.ts';
 import { repeatDelayMs } from '../../../src/rpc/api/schedule-service.ts';
 import { ruleOf } from '../../../src/schedule/stored-records.ts';
 import { firstTick, nextTick } from '../../../src/schedule/ticks.ts';
@@ -17,6 +17,9 @@ test.each([
   ['30 2 * * ? *', '', 'EventBridge'],
   ['0 12 ? * 2 *', '', 'EventBridge'],
   ['30 2 * * *', 'bst', 'Asia/Dhaka'],
+  ['0 30 2 ? * 2', '', '1 is Monday'],
+  ['@daily', 'EST', 'without daylight saving'],
+  ['@daily', 'Etc/GMT+2', 'UTC-2'],
 ])('%s in %j is refused when new, and runs on when stored or restored', (cron, timeZone, cause) => {
   const repeat = { cron, timeZone, everyMs: 0 };
   const entry = {
@@ -32,23 +35,16 @@ test.each([
   expect(tickMs).toBeGreaterThan(NOW);
   expect(firstTick(entry, { rule: ruleOf(repeat), tickMs }, NOW)).toBe(tickMs);
   expect(firstTick({ ...entry, atMs: tickMs }, undefined, NOW)).toBe(tickMs);
-  expect([...ruleWarnings(repeat)]).toEqual([expect.stringContaining(cause)]);
 });
 
 test.each([
-  ['0 30 2 ? * 2', '', ['1 is Monday']],
-  ['@daily', 'EST', ['without daylight saving']],
-  ['@daily', 'Etc/GMT+2', ['UTC-2']],
-  ['0 30 2 ? * FRI#2', 'CET', []],
-  ['0 30 2 * * ?', 'UTC', []],
-  ['30 2 * * 1', 'Europe/London', []],
-])('%s in %j is accepted, with the warnings %j', (cron, timeZone, texts) => {
+  ['0 30 2 ? * FRI#2', 'CET'],
+  ['0 30 2 * * ?', 'UTC'],
+  ['30 2 * * 1', 'Europe/London'],
+])('%s in %j is accepted', (cron, timeZone) => {
   expect(ruleMistake({ cron, timeZone })).toBeUndefined();
-  expect([...ruleWarnings({ cron, timeZone })]).toEqual(
-    texts.map((text) => expect.stringContaining(text)),
-  );
 });
 
-test('a tab from an older client is named', () => {
+test('a tab from a client in another language is named', () => {
   expect(nextCronTime('30\t2 * * *', '', NOW)).toContain('has a tab');
 });

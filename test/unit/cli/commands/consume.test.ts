@@ -126,6 +126,8 @@ test('an offset beyond the end is told to be one: perhaps it was to be a time', 
   const { code, stderr } = await consume('--from', '1769860800000');
   expect(code).toBe(4);
   expect(stderr).toContain('t ends at offset 3, before 1769860800000; if that is a time, write');
+  expect((await consume('--from', '1769860800')).stderr).toContain('write 1769860800000ms');
+  expect((await consume('--from', '1769860800ms')).stderr).toContain('looks like Unix seconds');
   const shorter = await consume('--partition', '1', '--from', '2');
   expect(shorter.stderr).toContain('t ends at offset 1, before 2;');
 });

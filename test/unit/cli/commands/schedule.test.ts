@@ -47,7 +47,7 @@ test.each([
   expect([code > 0, stderr]).toEqual([true, expect.stringContaining(reason)]);
 });
 
-test('rules from other schedulers work, warn, or are refused with the cause', async () => {
+test('rules from other schedulers work, or are refused with the cause', async () => {
   await run(['topic', 'create', 'foreign']);
   const create = (cron: string, zone = 'UTC') =>
     run(['schedule', 'create', 'foreign', 'id', '--cron', cron, '--time-zone', zone]);
@@ -61,7 +61,7 @@ test('rules from other schedulers work, warn, or are refused with the cause', as
     stderr: expect.stringContaining('Europe/London'),
   });
   expect(await create('30 2 * * *', 'IST')).toMatchObject({
-    code: 0,
+    stdout: '',
     stderr: expect.stringContaining('Asia/Kolkata'),
   });
 });

@@ -256,17 +256,18 @@ test('close ends loops of commands, and its signal ends a command that hangs', a
   expect(await run(hanging)).toBe('CLOSED');
 });
 
-test('without `withContext`, `apply` gets two arguments, once for each event', async () => {
+test('`apply` gets the context if it declares it, and otherwise two arguments, once for each event', async () => {
   const { store, run, warnings } = await keysWorld();
   const apply = vi.fn((...numbers) => numbers.reduce((a, b) => a + b));
   expect((await run(store.entity({ initial: 0, apply }).handle('k', () => [5]))).state).toBe(5);
   expect(apply.mock.calls).toEqual([[0, 5]]);
   const wrapped = store.entity({ initial: 0, apply: (...all) => all[2].key, withContext: true });
   expect((await run(wrapped.load('k'))).state).toBe('k');
+  const keyed = store.entity({ initial: '', apply: (_, __, context) => context.key });
+  expect((await run(keyed.load('k'))).state).toBe('k');
+  const rated = { initial: 0, apply: (sum, n, rate) => sum + n * (rate ?? 2), withContext: false };
+  expect((await run(store.entity(rated).load('k'))).state).toBe(10);
   expect(warnings()).toEqual([]);
-  const rated = store.entity({ initial: 0, apply: (sum, n, rate) => sum + n * (rate ?? 2) });
-  expect((await run(rated.load('k'))).state).toBe(10);
-  expect(warnings()).toEqual([expect.stringContaining('withContext: true')]);
 });
 
 test.each([true, false])(

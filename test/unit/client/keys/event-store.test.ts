@@ -341,10 +341,11 @@ test('each event can have headers of its own', async () => {
   expect((await failure(wrong)).message).toContain('`eventHeaders` must be a function');
 });
 
-test('a repeat with the same first key and other further keys is warned of', async () => {
-  const { store, run, warnings } = await keysWorld();
+test('a repeat with the same first key and other further keys is refused', async () => {
+  const { store, run, failure } = await keysWorld();
   for (const keys of ['ab', 'ab', 'ba']) await run(store.appendMany(ofKeys(keys), { id: 'r' }));
-  expect(warnings()).toEqual([]);
-  expect((await run(store.appendMany(ofKeys('ac'), { id: 'r' }))).duplicate).toBe(true);
-  expect(warnings()).toEqual([expect.stringContaining('an id of its own')]);
+  expect(await failure(store.appendMany(ofKeys('ac'), { id: 'r' }))).toMatchObject({
+    code: 'INVALID_ARGUMENT',
+    message: expect.stringContaining('an id of its own'),
+  });
 });

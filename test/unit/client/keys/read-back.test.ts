@@ -2,27 +2,26 @@ import { randomUUID } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { z } from 'zod';
 import { headerText, json } from '../../../../src/client/main.ts';
+import { encoderOf } from '../../../../src/client/serializer.ts';
 import { keysWorld } from './keys-world.ts';
 
 const ANY = { expected: 'any' };
 const Payment = z.object({ cents: z.number(), receipt: z.string().default(randomUUID) });
 
-test('a value that its schema could not read is refused, and a producer warns once', async () => {
-  const { client, run, failure, values, store, warnings } = await keysWorld();
+test('a value that its schema could not read is refused', async () => {
+  const { client, failure, values, store } = await keysWorld();
   const value = z.object({ at: z.date() });
   const event = { at: new Date() };
   for (const call of [
     () => client.eventStore('e', { value }).append('k', [event], ANY),
     () => client.table('t', { value }).put('k', event),
+    () => client.producer({ value }).send({ topic: 'e', key: 'k', value: event }),
   ]) {
     const { code, message } = await failure(call());
     expect(code).toBe('SERIALIZATION_FAILED');
     expect(message).toMatch(/value\.at from a Date into a string.*z\.coerce\.date/);
   }
   expect(await values(store.read('k'))).toEqual([]);
-  const producer = client.producer({ value });
-  for (const key of 'ab') await run(producer.send({ topic: 'e', key, value: event }));
-  expect(warnings()).toEqual([expect.stringContaining('value.at from a Date')]);
 });
 
 test('an undefined field is refused if the schema needs it, as JSON leaves it out', async () => {
@@ -34,18 +33,29 @@ test('an undefined field is refused if the schema needs it, as JSON leaves it ou
   expect(warnings()).toEqual([]);
 });
 
-test('a default and a dropped field are each warned of once, and the input is stored', async () => {
-  const { client, run, values, store, warnings } = await keysWorld();
+test('a default is stored and a dropped field is not, unless the input is asked for', async () => {
+  const { client, run, values, store } = await keysWorld();
   const given = { cents: 5, card: '4242' };
-  for (const value of [json(Payment, { store: 'input' }), Payment, Payment]) {
+  for (const value of [Payment, json(Payment, { store: 'input' })])
     await run(client.eventStore('e', { value }).append('k', [given], ANY));
-    if (value !== Payment) expect(warnings()).toEqual([expect.stringContaining('value.receipt')]);
-  }
-  expect(warnings().slice(1)).toEqual([
-    expect.stringMatching(/^the schema drops value\.card, but it is stored.*store: 'output'/),
-    expect.stringMatching(/^the schema fills in value\.receipt/),
-  ]);
-  expect(await values(store.read('k'))).toEqual([given, given, given]);
+  expect(await values(store.read('k'))).toEqual([{ cents: 5, receipt: expect.any(String) }, given]);
+});
+
+test('the input of a transform is stored, unless the schema drops or fills in a part of it', () => {
+  const cents = z.number().transform((euros) => euros * 100);
+  const stored = (schema, value) => Buffer.from(encoderOf(schema, 'value')(value)).toString();
+  expect(stored(z.object({ cents }), { cents: 5 })).toBe('{"cents":5}');
+  expect(() => stored(z.object({ cents }), { cents: 5, card: '4242' })).toThrow('drops value.card');
+  expect(() => stored(Payment.extend({ cents }), { cents: 5 })).toThrow('fills in value.receipt');
+  const amount = z.object({ cents }).transform((payment) => payment.cents);
+  expect(() => stored(amount, { cents: 5, card: '4242' })).toThrow('replaces value');
+});
+
+test('no schema changes the bytes of a key by default', () => {
+  const stored = (schema, key) => Buffer.from(encoderOf(schema, 'key')(key)).toString();
+  const pair = z.object({ a: z.string().toLowerCase(), b: z.number() });
+  expect(stored(pair, { b: 1, a: 'ANN' })).toBe('{"b":1,"a":"ANN"}');
+  expect(() => stored(pair, { a: 'ann', b: 1, c: 2 })).toThrow('drops key.c');
 });
 
 test('the output of a schema can be stored instead, if it reads back unchanged', async () => {
@@ -70,22 +80,49 @@ test('the output of a schema can be stored instead, if it reads back unchanged',
   expect(() => json(Payment)).toThrow("must be one of 'output', 'input'");
 });
 
-test('what JSON changes is warned of by its place; a producer is told only of losses', async () => {
-  const { client, run, warnings } = await keysWorld();
-  const event = { items: [{ price: Number.NaN }, { price: Number.NaN }], 'by id': new Map() };
-  const value = { ...event, at: new Date(), none: undefined };
-  await run(client.producer({ value: 'json' }).send({ topic: 'e', key: 'k', value }));
-  await run(client.eventStore('e', { value: json() }).append('k', [value, value], ANY));
-  const losses = [
-    'value.items[].price is NaN, and is read back as null',
-    'value["by id"] is a Map, and is read back as a plain object',
-  ];
-  expect(warnings().map((text) => text.split(';')[0])).toEqual([
-    ...losses,
-    ...losses,
-    'value.at is a Date, and is read back as a string',
-  ]);
+class Sealed {
+  #cents = 5;
+  get cents() {
+    return this.#cents;
+  }
+}
+const circular = { all: [] };
+circular.all.push(circular, circular);
+
+test.for([
+  [{ items: [{ price: Number.NaN }] }, 'value.items[].price is NaN'],
+  [{ 'by id': new Map() }, 'value["by id"] is a Map'],
+  [[new Set()], 'value[] is a Set'],
+  [{ cause: new Error('no') }, 'value.cause is an Error'],
+  [new Sealed(), 'value is a Sealed'],
+  [{ at: new Date(Number.NaN) }, 'value.at is an invalid Date'],
+  [circular, 'value is circular'],
+])('what JSON would lose is refused by its place: %#', async ([value, text]) => {
+  const { client } = await keysWorld();
+  for (const write of [
+    client.producer({ value: 'json' }).send({ topic: 'e', key: 'k', value }),
+    client.eventStore('e', { value: json() }).append('k', [value], ANY),
+    client.table('t', { value: z.any() }).put('k', value),
+  ].map((promise) => promise.catch((error) => error)))
+    expect(await write).toMatchObject({
+      code: 'SERIALIZATION_FAILED',
+      message: expect.stringContaining(text),
+    });
 });
+
+test.for(['json', z.any()])(
+  'a Date, an instance and `toJSON` are stored as JSON has them: %#',
+  async (serialization) => {
+    const { client, run, values, store, warnings } = await keysWorld();
+    const point = Object.assign(new Sealed(), { x: 1 });
+    const value = { at: new Date(0), none: undefined, url: new URL('http://a/'), point };
+    await run(client.eventStore('e', { value: serialization }).append('k', [value], ANY));
+    expect(await values(store.read('k'))).toEqual([
+      { at: '1970-01-01T00:00:00.000Z', url: 'http://a/', point: { x: 1 } },
+    ]);
+    expect(warnings()).toEqual([]);
+  },
+);
 
 test('`eventHeaders` and `apply` get what the schemas make of event and key', async () => {
   const { client, run } = await keysWorld();
@@ -101,18 +138,14 @@ test('`eventHeaders` and `apply` get what the schemas make of event and key', as
   expect(state).toBe('ann paid');
 });
 
-test('a schema that throws at JSON, or whose output refers to itself, lets a producer send', async () => {
-  const { client, run, warnings } = await keysWorld();
+test('an output may refer to itself, and a schema that throws at JSON is named', async () => {
+  const { client, run } = await keysWorld();
   const send = (schema, value) =>
     run(client.producer({ value: schema }).send({ topic: 'e', key: 'k', value }));
   const linked = z.object({ at: z.coerce.date() }).transform((order) => {
     return Object.assign(order, { lines: [{ order }, { order }] });
   });
   await send(json(linked, { store: 'input' }), { at: new Date() });
-  expect(warnings()).toEqual([]);
-  await send(
-    z.preprocess((date) => date.toISOString(), z.string()),
-    new Date(),
-  );
-  expect(warnings()).toEqual([expect.stringContaining('could not read the stored value back')]);
+  const throwing = z.preprocess((date) => date.toISOString(), z.string());
+  await expect(send(throwing, new Date())).rejects.toThrow('could not read the stored value back');
 });

@@ -1,5 +1,5 @@
 import { deepStrictEqual } from 'node:assert';
-import type { Client } from '../../src/client/main.ts';
+import type { Client, QueueDescription } from '../../src/client/main.ts';
 import { until } from './cluster-processes.ts';
 
 /** Few partitions keep the fixtures small, and their tests quick. */
@@ -18,6 +18,16 @@ export async function valuesOf(client: Client, topic: string): Promise<(string |
     ...strings,
   });
   return (await Array.fromAsync(consumer)).map(({ value }) => value);
+}
+
+/** Describes a queue when all its leaders have loaded it, which takes a while after a start. */
+export async function loadedQueue(client: Client, name: string): Promise<QueueDescription> {
+  let queue!: QueueDescription;
+  await until(`queue ${name} is loaded`, async () => {
+    queue = await client.admin().describeQueue(name);
+    return queue.obstacles.length === 0;
+  });
+  return queue;
 }
 
 /** Sums. With a `factor` of 0 only a snapshot gives a state, and none is saved. */
@@ -116,7 +126,7 @@ export async function checkEveryFeature(client: Client): Promise<void> {
   const events = async (key: string) =>
     (await Array.fromAsync(store.read(key))).map(({ value }) => value);
   const limit = async (key: string) => (await client.table('limits', strings).get(key)).value;
-  const { waiting, dead } = await admin.describeQueue('mailers');
+  const { waiting, dead } = await loadedQueue(client, 'mailers');
   deepStrictEqual(
     {
       users: (await admin.listUsers()).map(({ name }) => name),
@@ -155,7 +165,9 @@ export async function changeReminders(client: Client, suffix: '' | ' early'): Pr
 
 /** Finishes the work that `useEveryFeature` has left, and checks that none is lost or repeated. */
 export async function finishEveryFeature(client: Client): Promise<void> {
-  deepStrictEqual(await client.admin().redrive('mailers'), 1);
+  // Its own count may be too low when a leader changes.
+  await client.admin().redrive('mailers');
+  deepStrictEqual((await loadedQueue(client, 'mailers')).dead, 0);
   deepStrictEqual(await drain(client), ['mail: dead', 'mail: redriven', 'mail: waiting']);
   await bill(client, 'second');
   deepStrictEqual(await valuesOf(client, 'invoices'), ['first', 'second']);

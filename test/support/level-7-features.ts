@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
 import type { Client } from '../../src/client/main.ts';
-import { valuesOf } from './every-feature.ts';
+import { loadedQueue, valuesOf } from './every-feature.ts';
 
 const HOOKS = ['a 1', 'a 2', 'a 3', 'b 1', 'b 2'];
 const DONE = ['a 1', 'b 1', 'b 2'];
@@ -28,7 +28,7 @@ export async function useLevel7(client: Client): Promise<void> {
 
 /** Checks what `useLevel7` has left, and changes nothing. */
 export async function checkLevel7(client: Client): Promise<void> {
-  const { perKey, retrying, waiting } = await client.admin().describeQueue('callers');
+  const { perKey, retrying, waiting } = await loadedQueue(client, 'callers');
   deepStrictEqual(
     {
       duplicates: (await sendHooks(client)).map(({ duplicate }) => duplicate),

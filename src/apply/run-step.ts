@@ -1,5 +1,5 @@
 import type { Admin } from '../client/api/admin.ts';
-import type { QueueChanges } from '../client/api/admin-queues.ts';
+import type { QueueChanges, QueueSpec } from '../client/api/admin-queues.ts';
 import type { CallOptions, ValidateOption } from '../client/api/calls.ts';
 import { errorText } from '../client/error-text.ts';
 import { VarveError } from '../client/errors.ts';
@@ -82,8 +82,20 @@ export function overrides(
   };
 }
 
+/** A setting that the file omits gets its default, whereas `createQueue` would keep its value. */
+function explicitSpec({ spec, after: { name: _, ...after } }: QueueChange): QueueSpec {
+  const priorities = after.topics.map((topic) => [topic, 0]);
+  return {
+    ...spec,
+    ...after,
+    perKey: after.perKey ?? null,
+    priorities: { ...Object.fromEntries(priorities), ...after.priorities },
+    force: true,
+  };
+}
+
 async function changeQueue(admin: Admin, step: QueueChange, call: CallOptions): Promise<void> {
-  const { name, spec } = step;
+  const { name } = step;
   const removeTopics = removedTopics(step);
   // Topics leave first, so that no new filter applies to them. But they wait for their successors:
   // a queue always needs a topic, and skips the events of a copy only if it has read the source.
@@ -93,6 +105,6 @@ async function changeQueue(admin: Admin, step: QueueChange, call: CallOptions): 
   const changes = overrides(step, (await admin.describeQueue(name, call)).altered);
   if (Object.keys(changes).length > 0) await admin.alterQueue(name, changes, call);
   // The plan has decided the filter, and has given the warnings.
-  await admin.createQueue(name, { ...spec, force: true }, { ...call, onWarning: () => {} });
+  await admin.createQueue(name, explicitSpec(step), { ...call, onWarning: () => {} });
   if (addsTopics) await remove();
 }

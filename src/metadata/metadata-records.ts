@@ -231,6 +231,23 @@ export interface QueueRecord {
    * it gets such a topic. Missing if none.
    */
   readonly copies?: readonly string[];
+  /** The filters that still make jobs beside `filter`. Missing if none. */
+  readonly formerFilters?: readonly FormerFilter[];
+}
+
+/** A filter that takes records which the current one leaves out. */
+export interface FormerFilter {
+  readonly filter: QueueFilter;
+  /**
+   * It takes only the records before these offsets, which were there when it was replaced. They go
+   * by name, as a restore keeps the offsets of a topic, but not its id. Missing while an old version
+   * of a service declares it.
+   */
+  readonly ends?: readonly {
+    readonly topic: string;
+    readonly partition: number;
+    readonly offset: number;
+  }[];
 }
 
 /** The dead letters that were redriven or discarded, and that their log could not delete yet. */

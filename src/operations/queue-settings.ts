@@ -83,7 +83,7 @@ const SETTINGS: Readonly<Record<QueueSettingName, QueueSetting>> = {
       Object.keys(filter).length === 0 ? 'all records' : JSON.stringify(filter),
     impact: (before, after) =>
       !covers(filterOf(after), filterOf(before)) && {
-        text: 'the queue passes over waiting records that the new filter leaves out, for good',
+        text: 'the queue passes over all later records that the new filter leaves out, for good',
         deletes: true,
       },
   },

@@ -1,3 +1,5 @@
+import type { QueueImage } from '../metadata/queues.ts';
+import type { TopicPartition } from '../model/ids.ts';
 import type { QueueFilter } from '../model/queue-filter.ts';
 import type { RecordHeader } from '../records/record.ts';
 
@@ -31,6 +33,26 @@ export function matcherOf({ keys, headers }: QueueFilter): Matcher | undefined {
   return (record, isMarker) =>
     (patterns.length === 0 || hasKey(record.key)) &&
     (wanted.length === 0 || isMarker || hasHeaders(record.headers));
+}
+
+export type JobMatcher = (record: Routed, offset: number, isMarker?: boolean) => boolean;
+
+/** Applies all filters of a queue in one partition. Undefined if every record is a job. */
+export function jobMatcherOf(
+  { filter, formerFilters = [] }: Pick<QueueImage, 'filter' | 'formerFilters'>,
+  { topic, partition }: TopicPartition,
+): JobMatcher | undefined {
+  const current = matcherOf(filter);
+  if (current === undefined) return undefined;
+  const former = formerFilters.map(({ filter, ends }) => ({
+    takes: matcherOf(filter) ?? (() => true),
+    end: ends
+      ? (ends.find((each) => each.topic === topic && each.partition === partition)?.offset ?? 0)
+      : Number.POSITIVE_INFINITY,
+  }));
+  return (record, offset, isMarker) =>
+    current(record, isMarker) ||
+    former.some(({ takes, end }) => offset < end && takes(record, isMarker));
 }
 
 /**

@@ -232,6 +232,17 @@ const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
               priorities: fc.array(fc.record({ topic: text, priority: fc.nat() })),
             }),
             altered: fc.array(text),
+            formerFilters: fc.array(
+              fc.record(
+                {
+                  filter: fc.constant(queue.filter),
+                  ends: fc.array(
+                    fc.record({ topic: text, partition: fc.nat(), offset: fc.maxSafeNat() }),
+                  ),
+                },
+                { requiredKeys: ['filter'] },
+              ),
+            ),
             settled: fc.record({
               checkpoint: fc.record({
                 topicId: anyTopicId,

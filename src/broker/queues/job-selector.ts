@@ -1,29 +1,36 @@
-import type { QueueFilter } from '../../model/queue-filter.ts';
-import { type Matcher, matcherOf } from '../../queue/job-filter.ts';
+import type { QueueImage } from '../../metadata/queues.ts';
+import type { TopicPartition } from '../../model/ids.ts';
+import { type JobMatcher, jobMatcherOf } from '../../queue/job-filter.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 import type { JobRecords } from './job-records.ts';
 import type { PartitionOwner } from './queue-deps.ts';
 
-/** Applies the queue's current filter to the records of one partition. */
+/** Applies the queue's filters to the records of one partition. */
 export class JobSelector {
   readonly #records: JobRecords;
   readonly #owner: PartitionOwner;
-  #filter: QueueFilter | undefined;
-  #matcher: Matcher | undefined;
+  readonly #place: TopicPartition;
+  #queue: QueueImage | undefined;
+  #matcher: JobMatcher | undefined;
 
-  constructor(records: JobRecords, owner: PartitionOwner) {
+  constructor(records: JobRecords, owner: PartitionOwner, place: TopicPartition) {
     this.#records = records;
     this.#owner = owner;
+    this.#place = place;
   }
 
   isJob(cursor: RecordCursor): boolean {
-    const { filter } = this.#owner.queue;
-    if (filter !== this.#filter) [this.#filter, this.#matcher] = [filter, matcherOf(filter)];
+    const { queue } = this.#owner;
+    if (queue !== this.#queue)
+      [this.#queue, this.#matcher] = [queue, jobMatcherOf(queue, this.#place)];
     if (this.#matcher === undefined || this.#records.isRedrive) return true;
     // The record has too many headers to decode. It becomes a dead letter, which loses less than
     // passing it.
-    if (filter.headers.length > 0 && cursor.headerCount > MAX_HEADERS) return true;
-    return this.#matcher(cursor, this.#records.isMarker(cursor));
+    if (cursor.headerCount > MAX_HEADERS && readsHeaders(queue)) return true;
+    return this.#matcher(cursor, cursor.offset, this.#records.isMarker(cursor));
   }
 }
+
+const readsHeaders = (queue: QueueImage): boolean =>
+  [queue, ...(queue.formerFilters ?? [])].some(({ filter }) => filter.headers.length > 0);

@@ -29,3 +29,17 @@ export async function findLedStarts(
   }
   return starts;
 }
+
+/** The ends of the logs that this broker leads among the topics of a queue. */
+export function ledEnds(
+  replicas: Pick<ReplicaManager, 'image' | 'partition'>,
+  queue: string,
+): QueueStart[] {
+  const { image } = replicas;
+  return (image.queues.get(queue)?.topics ?? []).flatMap((topic) =>
+    (topicByName(image, topic)?.partitions ?? []).flatMap((_, partition) => {
+      const replica = replicas.partition(topic, partition);
+      return replica?.leader ? { topic, partition, offset: replica.log.logEndOffset } : [];
+    }),
+  );
+}

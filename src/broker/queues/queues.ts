@@ -39,7 +39,7 @@ import { Peers, queuePeerMethods } from '../peers/peer-services.ts';
 import type { Produce } from '../produce/produce.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
 import { Dispatcher } from './dispatcher.ts';
-import { findLedStarts } from './led-starts.ts';
+import { findLedStarts, ledEnds } from './led-starts.ts';
 import { LedTopics } from './led-topics.ts';
 import { LoadLine } from './load-line.ts';
 import { QueueCoordinator } from './queue-coordinator.ts';
@@ -111,6 +111,7 @@ export class Queues implements TopicListener {
         hasWorkers: this.workersOf(name).some((each) => each instanceof WorkerSession),
         partitions: await this.describe(name),
         backlogs: [],
+        ends: ledEnds(replicas, name),
       }),
       allowJobs: (request) => this.coordinator.allow(request),
       findBusyKeys: (request) => this.coordinator.findBusyKeys(request),

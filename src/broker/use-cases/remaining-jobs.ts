@@ -1,5 +1,4 @@
 import { topicByName } from '../../metadata/image.ts';
-import type { QueueImage } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { counted } from '../../model/quantities.ts';
 import type { Context } from './use-case.ts';
@@ -31,17 +30,6 @@ export async function checkNoJobsIn(
     }
   }
 }
-
-/** False if that is not known. */
-export const hasNoWaitingJobs = (
-  context: Context,
-  { name, topics }: QueueImage,
-): Promise<boolean> =>
-  describeJobs(context, name, topics).then(
-    (all) =>
-      all.every(({ loaded, isComplete }) => isComplete && loaded.every((one) => one.waiting === 0)),
-    () => false,
-  );
 
 /** What the leaders know of the jobs in each of these topics that the queue reads. */
 async function describeJobs(

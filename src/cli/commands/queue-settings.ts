@@ -42,7 +42,7 @@ const HEAD = [
 ];
 
 const CREATE_HELP = `
-A queue that exists gets these settings, and the defaults of the others. It keeps its other topics, its pause, and what "varve queue alter" has set.
+A queue that exists gets these settings. It keeps all others, its other topics, its pause, and what "varve queue alter" has set. "varve queue alter --unset" removes a setting.
 
 Examples:
   varve queue create mailers --topic mail --attempts 3 --backoff 10s
@@ -78,6 +78,7 @@ export function addQueueSettings(noun: Command, context: CommandContext): void {
     .argument('<NAME>')
     .requiredOption('--topic <TOPIC>', 'its records are the jobs; may be repeated', addItem);
   const creating = addSettings(create, true)
+    .option('--hold-retention', 'make retention wait for unfinished jobs (default)')
     .option('--no-hold-retention', 'let retention delete jobs that are not finished')
     .option('--force', 'narrow the filter even to an earlier one of this queue')
     .addHelpText('after', CREATE_HELP);
@@ -88,7 +89,7 @@ export function addQueueSettings(noun: Command, context: CommandContext): void {
       topics,
       ...(from !== undefined && { from: clientPosition(from, context.env.clock.wallMs()) }),
       force,
-      holdRetention,
+      ...defined({ holdRetention }),
     };
     await withAdmin(context, options, async (admin, call) =>
       resultOf(await admin.createQueue(name, spec, call), 'is ready'),

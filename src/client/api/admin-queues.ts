@@ -296,10 +296,10 @@ export interface DeadLetter {
 /** The methods of `Admin` for queues. */
 export interface QueueMethods {
   /**
-   * Creates a queue, or gives an existing one these settings. Those that are left out get their
-   * defaults, except `deadLetters`. An existing queue keeps its other topics, its pause, and what
-   * `alterQueue` has set. An earlier filter does not narrow a newer one. The call warns where the
-   * queue then differs from what it names, and if it drops waiting jobs or removes a limit.
+   * Creates a queue, or gives an existing one these settings. Those that are left out keep their
+   * values; `null`, `order: 'none'` and `filter: {}` remove one. An existing queue also keeps its
+   * other topics, its pause, and what `alterQueue` has set. No filter drops a job that waits, and an
+   * earlier filter does not narrow a newer one.
    */
   createQueue(name: string, spec: QueueSpec, options?: CreateQueueOptions): Promise<QueueSettings>;
 

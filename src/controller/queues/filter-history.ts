@@ -13,12 +13,13 @@ const hashOf = (filter: QueueFilter): number =>
  * start last. Its filter, which the queue knows from before, must not drop the new version's jobs.
  *
  * @param force makes the declared filter the newest
+ * @returns in `older` the declared filter, if it is that of an old instance
  */
 export function declareFilter(
   { filter: current, filterHistory: history = [hashOf(current)] }: FilterState,
   declared: QueueFilter,
   force: boolean,
-): Required<FilterState> {
+): Required<FilterState> & { readonly older?: QueueFilter } {
   const hash = hashOf(declared);
   const rank = history.indexOf(hash);
   if (rank < 0 || force) {
@@ -31,7 +32,8 @@ export function declareFilter(
   if (!isOlder) return { filter: declared, filterHistory: history };
   // After a rollback, the old version needs its own jobs again.
   const union = unionOf(current, declared);
-  return { filter: union && !faultOf(union) ? union : current, filterHistory: history };
+  const filter = union && !faultOf(union) ? union : current;
+  return { filter, filterHistory: history, older: declared };
 }
 
 type FilterState = Pick<QueueImage, 'filter' | 'filterHistory'>;

@@ -92,42 +92,66 @@ function publicLimitsOf({ rateJobs, ratePerMs, burst, concurrency }: KeyLimits):
 }
 
 /**
- * The settings after a `createQueue`, the filter that it asks for, and the names of the settings
- * whose values it could not set.
+ * The settings after a `createQueue`, the filter that it asks for, if any, and the names of the
+ * settings whose values it could not set.
  *
  * @param left the topics that the queue keeps, although the request does not name them
+ * @param keepsOmitted whether the settings that the request omits keep their values
  * @throws ApiError INVALID_CONFIG here and below
  */
 export function declaredSettings(
   request: CreateQueueRequest,
   known: QueueImage | undefined,
   left: readonly string[],
-): { settings: QueueSettings; filter: QueueFilter; overruled: string[] } {
-  const { keys = [], headers = [] } = request.filter ?? {};
+  keepsOmitted = false,
+): { settings: QueueSettings; filter: QueueFilter | undefined; overruled: string[] } {
+  const { firstBackoffMs: first, maxBackoffMs: max } = request;
   const wanted: Wanted = {
     ...request,
-    // These fields cannot tell a default from a choice.
     deadLetters: request.deadLetters || undefined,
-    ordersKeys: request.ordersKeys || undefined,
-    filter: keys.length + headers.length > 0 ? request.filter : undefined,
+    // A back-off that is kept gives way to a value of the other.
+    ...(keepsOmitted &&
+      known &&
+      (first ?? max) !== undefined && {
+        firstBackoffMs: first ?? Math.min(known.firstBackoffMs, max!),
+        maxBackoffMs: max ?? Math.max(known.maxBackoffMs, first!),
+      }),
   };
+  const unset = unsetIn(request, [...request.topics, ...left]);
   const asked = settingsOf(wanted, known);
   if (known === undefined) return { settings: asked, filter: asked.filter, overruled: [] };
   const { altered = [] } = known;
   const current = publicSettingsOf(known);
   const topics = [...wanted.topics, ...left];
   const kept = settingNamesOf(topics).filter((name) => altered.includes(name));
+  const named = [...namedIn(wanted), ...unset];
+  const omitted = keepsOmitted
+    ? settingNamesOf(topics).filter((name) => !named.includes(name))
+    : [];
   const base = { ...publicSettingsOf(asked), topics, paused: current.paused };
   const settingsWith = (names: readonly string[]): QueueSettings =>
     settingsOf(withValues(base, names, current), known);
   const unkept = settingsWith([]);
   return {
-    settings: settingsWith([...kept, ...left.map(priorityName)]),
-    filter: asked.filter,
+    settings: settingsWith([...kept, ...omitted, ...left.map(priorityName)]),
+    filter: omitted.includes('filter') ? undefined : asked.filter,
     overruled: namedIn(wanted).filter(
       (name) => kept.includes(name) && !isDeepStrictEqual(settingsWith([name]), unkept),
     ),
   };
+}
+
+/** The settings that a request gives their defaults. */
+function unsetIn(
+  { name, unset }: Pick<AlterQueueRequest, 'name' | 'unset'>,
+  topics: readonly string[],
+): string[] {
+  const names = unset.flatMap((each) => (each === 'priorities' ? topics.map(priorityName) : each));
+  const all = settingNamesOf(topics);
+  const unknown = names.find((each) => !all.includes(each));
+  if (unknown === undefined) return names;
+  const detail = `queue "${name}" has no setting ${JSON.stringify(unknown.slice(0, 300))}; it has ${Object.keys(FIELDS).join(', ')}, priorities, and priorities.TOPIC for each of its topics`;
+  throw new ApiError(Errors.INVALID_CONFIG, detail);
 }
 
 /** The settings after an `alterQueue` that leaves the queue with these topics. */
@@ -136,16 +160,8 @@ export function alteredSettings(
   known: QueueImage,
   topics: readonly string[],
 ): QueueSettings {
-  const { name, firstBackoffMs, maxBackoffMs } = request;
-  const unset = request.unset.flatMap((each) =>
-    each === 'priorities' ? known.topics.map(priorityName) : each,
-  );
-  const all = settingNamesOf([...known.topics, ...topics]);
-  const unknown = unset.find((each) => !all.includes(each));
-  if (unknown !== undefined) {
-    const detail = `queue "${name}" has no setting ${JSON.stringify(unknown.slice(0, 300))}; it has ${Object.keys(FIELDS).join(', ')}, priorities, and priorities.TOPIC for each of its topics`;
-    throw new ApiError(Errors.INVALID_CONFIG, detail);
-  }
+  const { firstBackoffMs, maxBackoffMs } = request;
+  const unset = unsetIn(request, [...known.topics, ...topics]);
   checkPriorities({ ...request, topics });
   const current = publicSettingsOf(known);
   const priorities = current.priorities.filter(({ topic }) => topics.includes(topic));

@@ -44,7 +44,7 @@ export async function serve(client: Client, version: Version, deps: ServiceDeps)
     order: 'key',
     attempts: 1_000,
     lockMs: 2_000,
-    concurrency,
+    concurrency: concurrency ?? null,
   });
   const working = client.queue('payouts', { value }).run(async (job) => {
     await pause(150);

@@ -187,6 +187,7 @@ const queue = (more = {}) => ({
   attempts: 3,
   lockMs: 30_000,
   deadLetters: '',
+  unset: [],
   starts: [],
   ordersKeys: false,
   priorities: [],

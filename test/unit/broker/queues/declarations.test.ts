@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { atLevel } from '../../../support/older-level.ts';
 import { queueWorld } from '../../../support/queue-world.ts';
 
 const only = (...kind: string[]) => ({ filter: { headers: { kind } } });
@@ -29,25 +30,76 @@ test('a rollback gets its own jobs back, and keeps those of the newer version', 
   expect(await declare(only('charge', 'refund'))).toMatchObject(only('charge', 'refund'));
 });
 
-test('a newer filter narrows the queue, and warns only if jobs wait', async () => {
-  const { declare, sendKind, pass, warnings } = await world();
-  await pass(1_000);
-  await declare(only('charge', 'refund'));
-  expect(warnings()).toEqual([]);
-  await sendKind('refund');
-  expect(await declare(only('charge'))).toMatchObject(only('charge'));
-  expect(warnings()).toEqual([expect.stringContaining('waiting jobs that it leaves out')]);
+test.each(['createQueue', 'alterQueue'])(
+  'a narrower filter of %s keeps the jobs that wait, also after a restart',
+  async (method) => {
+    const { declare, sendKind, work, pass, run, admin, cluster, warnings } = await world(
+      only('charge', 'refund', 'void'),
+    );
+    const narrow = (spec) =>
+      method === 'createQueue' ? declare(spec) : run(admin.alterQueue('q', spec));
+    for (const kind of ['void', 'other']) await sendKind(kind);
+    await narrow(only('charge', 'refund'));
+    for (const kind of ['void', 'refund']) await sendKind(kind);
+    expect(await narrow(only('charge'))).toMatchObject(only('charge'));
+    for (const kind of ['void', 'refund', 'charge']) await sendKind(kind);
+    await cluster.killNode(1);
+    await cluster.startNode(1);
+    const { seen } = work();
+    await pass(10_000);
+    expect(seen).toEqual(['void#1', 'refund#1', 'charge#1']);
+    expect(warnings().join()).not.toContain('filter');
+  },
+);
+
+test('a queue whose jobs get done can be narrowed any number of times', async () => {
+  const { declare, sendKind, work, pass } = await world(only('0'));
+  const seen: string[] = [];
+  for (let kind = 0; kind < 20; kind++) {
+    await sendKind(`${kind}`);
+    await declare(only(`${kind + 1}`));
+    const worker = work();
+    await pass(1_000);
+    void worker.queue.close();
+    await pass(100);
+    seen.push(...worker.seen);
+  }
+  expect(seen).toHaveLength(20);
 });
 
-test('a declaration that removes limits or key order names each of them', async () => {
-  const { declare, warnings } = await world({ rate: { jobs: 1 }, concurrency: 1, order: 'key' });
-  await declare({});
-  await declare({});
-  expect(warnings().map((text) => /`(\w+)`/.exec(text)[1])).toEqual([
-    'rate',
-    'concurrency',
-    'order',
-  ]);
+test('a rollback gets its jobs even if no single filter takes those of both versions', async () => {
+  const { declare, send, sendKind, work, pass } = await world(only('charge'));
+  await declare({ filter: { key: 'eu.*' } });
+  await declare(only('charge'));
+  await sendKind('charge');
+  await declare({ filter: { key: 'eu.*' } });
+  await send(['late'], { headers: { kind: 'charge' } });
+  const { seen } = work();
+  await pass(500);
+  expect(seen).toEqual(['charge#1']);
+});
+
+test('a setting that a declaration omits keeps its value, until one removes it', async () => {
+  const { declare, warnings } = await world();
+  const spec = { order: 'key', attempts: 100, concurrency: 1, lockMs: 5_000, ...only('charge') };
+  const set = await declare({
+    ...spec,
+    ...{ rate: { jobs: 1 }, perKey: {}, priorities: { t: 2 }, holdRetention: false },
+    backoff: { firstMs: 5, maxMs: 50 },
+  });
+  expect(set).toMatchObject(spec);
+  expect(await declare({})).toEqual(set);
+  expect((await declare({ backoff: { firstMs: 7 } })).backoff).toEqual({ firstMs: 7, maxMs: 50 });
+  const none = { order: 'none', rate: null, concurrency: null, filter: {} };
+  const removed = await declare({ ...none, perKey: null, priorities: { t: 0 }, force: true });
+  expect(removed).toEqual({
+    ...removed,
+    ...none,
+    perKey: undefined,
+    priorities: {},
+    attempts: 100,
+  });
+  expect(warnings()).toEqual([]);
 });
 
 test('a declaration returns only when all leaders know its filter', async () => {
@@ -56,7 +108,7 @@ test('a declaration returns only when all leaders know its filter', async () => 
   const caughtUp = Promise.withResolvers();
   vi.spyOn(service, 'reachMetadata').mockReturnValue(caughtUp.promise);
   const returned = vi.fn();
-  const declared = admin.createQueue('q', { topics: ['t'] }).then(returned);
+  const declared = admin.createQueue('q', { topics: ['t'], filter: {} }).then(returned);
   await pass(2_000);
   expect(returned).not.toHaveBeenCalled();
   caughtUp.resolve({});
@@ -69,4 +121,11 @@ test('a queue that has had only one filter is declared without waiting for metad
   using waits = vi.spyOn(service, 'reachMetadata');
   await declare(only('charge'));
   expect(waits).not.toHaveBeenCalled();
+});
+
+test('until the upgrade a declaration replaces all settings, and says what that loses', async () => {
+  const { declare, sendKind, warnings } = await atLevel(8, () => world({ order: 'key' }));
+  await sendKind('refund');
+  expect(await declare(only('charge'))).toMatchObject({ order: 'none', ...only('charge') });
+  expect(warnings()).toEqual([expect.stringMatching(/`order` and any waiting jobs.*upgrade/)]);
 });

@@ -207,8 +207,8 @@ test('an erase marker keeps its barrier', async () => {
   }
 });
 
-test('wrong limits are refused by name, and a lost perKey is a warning', async () => {
-  const { failure, admin, run, warnings } = await queueWorld({ perKey: {} });
+test('wrong limits are refused by name, and null removes them', async () => {
+  const { failure, admin, run } = await queueWorld({ perKey: {} });
   for (const [perKey, message] of [
     [3, 'perKey must be an object'],
     [{ jobs: 1 }, '`perKey`'],
@@ -217,8 +217,9 @@ test('wrong limits are refused by name, and a lost perKey is a warning', async (
     [{ rate: { jobs: 1, burst: 0 } }, 'the burst of the rate per key'],
   ])
     expect((await failure(admin.alterQueue('q', { perKey }))).message).toContain(message);
-  await run(admin.createQueue('q', { topics: ['t'] }));
-  expect(warnings().join()).toContain('no longer has its `perKey`');
+  expect(await run(admin.createQueue('q', { topics: ['t'], perKey: null }))).not.toHaveProperty(
+    'perKey',
+  );
 });
 
 test('a restore brings back the limits and the blocked jobs', async () => {

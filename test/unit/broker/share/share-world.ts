@@ -116,9 +116,9 @@ export async function shareWorld(settings: Record<string, string> = EARLIEST, of
         name: 'g',
         topics: ['t'],
         deadLetters: '',
-        ordersKeys: false,
         priorities: [],
         starts: [],
+        unset: [],
         ...more,
       }),
     );

@@ -14,7 +14,7 @@ await run(['produce', 'mail'], { input: 'a\nb\nc\nd\ne\nf\n' });
 const queue = (args: string, options?: RunOptions) => run(['queue', ...args.split(' ')], options);
 const json = async (args: string) => JSON.parse((await queue(`${args} --json`)).stdout);
 
-test('each option reaches the queue, and a second create sets the defaults again', async () => {
+test('each option reaches the queue, and a second create keeps what it omits', async () => {
   const options = '--attempts 2 --backoff 0 --max-backoff 1h --lock 5s --dead-letters morgue';
   const routing = '--order key --key a* --key b --header h=1 --header h=2= --header toString=x';
   const made = await json(
@@ -41,8 +41,8 @@ test('each option reaches the queue, and a second create sets the defaults again
     'all    mail,post         2  0-1h      5s    morgue        no               no      -     -            -',
     '',
   ]);
-  expect((await queue('create all --topic mail --topic post')).stdout).toBe(
-    'queue all is ready (topics: mail,post, attempts: 5, back-off: 1s-10m, lock: 30s, dead letters: morgue, holds retention: yes)\n',
+  expect((await queue('create all --topic mail --topic post')).stdout).toMatch(
+    /topics: mail,post, order: key, filter: .*attempts: 2, .*holds retention: no/,
   );
   expect(await json('delete all')).toEqual({
     name: 'all',

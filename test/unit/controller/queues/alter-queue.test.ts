@@ -17,7 +17,8 @@ test('createQueue sets limits and priorities, and takes back its own', async () 
   expect(created).toMatchObject({ ...spec, rate: { jobs: 9, perMs: 1_000 }, paused: false });
   const { name: _, ...copied } = created;
   expect(await run(admin.createQueue('q', copied))).toEqual(created);
-  const plain = await run(admin.createQueue('q', { topics: ['t', 'u'] }));
+  const none = { rate: null, concurrency: null, priorities: { u: 0 } };
+  const plain = await run(admin.createQueue('q', { topics: ['t', 'u'], ...none }));
   expect(plain).toEqual({ ...created, rate: null, concurrency: null, priorities: {} });
 });
 

@@ -672,7 +672,7 @@ export interface CreateQueueRequest {
   readonly deadLetters: string;
   readonly holdRetention?: boolean | undefined;
   readonly validateOnly: boolean;
-  readonly ordersKeys: boolean;
+  readonly ordersKeys?: boolean | undefined;
   readonly filter?: QueueFilter | undefined;
   readonly starts: readonly QueueStart[];
   readonly paused: boolean;
@@ -682,6 +682,15 @@ export interface CreateQueueRequest {
   readonly force: boolean;
   readonly fromEarliest: boolean;
   readonly perKey?: KeyLimits | undefined;
+  readonly unset: readonly string[];
+  readonly backlogs: readonly JobRange[];
+}
+
+export interface JobRange {
+  readonly topic: string;
+  readonly partition: number;
+  readonly from: number;
+  readonly to: number;
 }
 
 export interface KeyLimits {
@@ -722,6 +731,7 @@ export interface AlterQueueRequest {
   readonly dropJobs: boolean;
   readonly fromEarliest: boolean;
   readonly perKey?: KeyLimits | undefined;
+  readonly backlogs: readonly JobRange[];
 }
 
 export interface AlterQueueResponse {

@@ -65,6 +65,7 @@ export interface DescribeLedQueueRequest {
 export interface DescribeLedQueueResponse {
   readonly partitions: readonly QueuePartition[];
   readonly hasWorkers: boolean;
+  readonly ends: readonly QueueStart[];
 }
 
 export interface FindQueueStartsRequest {

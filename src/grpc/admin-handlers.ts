@@ -179,6 +179,8 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
         compactedTo: result.compactedTo ?? 0,
         highWatermark: result.highWatermark,
         recordCount: result.recordCount,
+        expires: result.expires,
+        onlyCompacted: result.onlyCompacted,
       };
     }),
   }),

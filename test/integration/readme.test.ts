@@ -59,11 +59,14 @@ function start(code: string) {
 }
 
 /** What a program prints. It must end well: by itself, or by Ctrl-C after `lines`. */
-async function run(code: string, lines?: number): Promise<string> {
+async function run(code: string, lines?: number, warning?: string): Promise<string> {
   const { child, output, errors, closed } = start(code);
   if (lines !== undefined) await output.reached(lines).then(() => child.kill('SIGINT'));
   const [exitCode] = await closed;
-  expect({ exitCode, errors: errors.text }, output.text).toEqual({ exitCode: 0, errors: '' });
+  expect({ exitCode, errors: errors.text }, output.text).toEqual({
+    exitCode: 0,
+    errors: warning === undefined ? '' : expect.stringContaining(warning),
+  });
   return output.text;
 }
 
@@ -372,8 +375,8 @@ test.concurrent('the programs of the guides on records run in their order', asyn
     run(example('src/manual/guides/groups.md', 'Share the work in a group'), 1),
     run(example('src/manual/guides/groups.md', 'Work on many records at a time'), 1),
     run(example('src/manual/guides/groups.md', 'Retry a record, or set it aside'), 1),
-    run(example('src/manual/guides/replay.md', 'Replay a topic'), 2),
-    run(example('src/manual/guides/projections.md', 'Keep a state')),
+    run(example('src/manual/guides/replay.md', 'Replay a topic'), 2, 'retention'),
+    run(example('src/manual/guides/projections.md', 'Keep a state'), undefined, 'retention'),
   ]);
   expect(printed).toEqual([
     expect.stringMatching(/^\d 0 \{ total: 12 \}\n$/),

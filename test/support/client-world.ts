@@ -175,3 +175,6 @@ export function anotherClient(
 ): Promise<Client> {
   return run(openClient({ brokers: cluster.addresses, ...options }, { env, transport: wire }));
 }
+
+/** Topics keep all records, so a replay has no reason to warn of retention. */
+export const NO_RETENTION: ClusterOptions = { settings: { 'log.retention.ms': '-1' } };

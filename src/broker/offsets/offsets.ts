@@ -36,6 +36,9 @@ export interface OffsetResult {
   /** Only with `earliest`. `Log` explains both fields. */
   readonly tombstonesFrom?: number;
   readonly compactedTo?: number;
+  /** Only with `earliest`: what the topic's settings remove. */
+  readonly expires?: boolean;
+  readonly onlyCompacted?: boolean;
   /** Set if the end lies before it, at a transaction that has no marker yet. */
   readonly highWatermark?: number;
   /** Only with `latest` and `countFrom`. */
@@ -122,7 +125,11 @@ export async function listOffset(
     const { logStartOffset: start } = offsets;
     const { tombstonesFrom, compactedTo } = log;
     const leaderEpoch = log.leaderEpochs.epochAt(start);
-    return { ...success, offset: start, leaderEpoch, tombstonesFrom, compactedTo };
+    const { cleanupPolicy, retentionMs, retentionBytes } = log.config;
+    const onlyCompacted = !cleanupPolicy.includes('delete');
+    const expires = !onlyCompacted && (retentionMs >= 0 || retentionBytes >= 0);
+    const cleanup = { tombstonesFrom, compactedTo, expires, onlyCompacted };
+    return { ...success, offset: start, leaderEpoch, ...cleanup };
   }
   if (spec === 'latest') {
     // Kafka, too, answers with the leader's current epoch, not with that of a record.

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Checkpoint } from '../../client/main.ts';
 import { fileCheckpoints } from '../../client/replay/checkpoint-stores.ts';
 import { addConnection, addLineFormat } from '../arguments/declare.ts';
@@ -27,6 +27,11 @@ export function addReplay(program: Command, context: CommandContext): void {
       '--checkpoint <FILE>',
       'keep the position in this file; if it exists, go on from there',
       someText,
+    )
+    .addOption(
+      new Option('--on-incomplete <WHAT>', 'if records or tombstones are gone that it never saw')
+        .choices(['fail', 'warn'] as const)
+        .default('fail' as const),
     )
     .option('--until-end', 'stop when the replay has caught up');
   addConnection(addLineFormat(command)).action(async (topic, options) => {
@@ -57,6 +62,7 @@ export function addReplay(program: Command, context: CommandContext): void {
       await tellOffline(client, context, topic);
       const records = client.replay(topic, {
         from: saved?.checkpoint ?? from,
+        onIncomplete: options.onIncomplete,
         signal: context.signal,
       });
       const announced = records.caughtUp.then(async (checkpoint) => {

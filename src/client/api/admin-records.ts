@@ -24,6 +24,10 @@ export interface PartitionOffset extends TopicPartition {
   readonly tombstonesFrom: number;
   /** With `earliest`: compaction has left one record for each key before this offset. */
   readonly compactedTo: number;
+  /** With `earliest`: the topic's retention deletes records, by age or by size. */
+  readonly expires?: boolean | undefined;
+  /** With `earliest`: the topic's `cleanup.policy` is `compact` alone. */
+  readonly onlyCompacted?: boolean | undefined;
   /**
    * With `countFrom`: the records up to the last stable offset, without markers and aborted
    * records. In a partition with transactions it is an estimate beyond the first 128 KiB.

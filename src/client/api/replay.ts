@@ -32,8 +32,8 @@ export interface ReplayOptions<K extends Serialization = 'bytes', V extends Seri
    */
   readonly from?: Exclude<StartPosition, 'latest'> | Checkpoint;
   /**
-   * What to do if records or tombstones are gone that the replay never saw: `warn` (the default),
-   * or `fail`.
+   * What to do if records or tombstones are gone that the replay never saw: `fail` or `warn`. The
+   * default is `fail`, unless `onOutOfRange` skips records.
    */
   readonly onIncomplete?: 'warn' | 'fail';
 }

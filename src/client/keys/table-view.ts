@@ -61,6 +61,8 @@ export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, 
     const reading = { codec, client, retries, isClosed: false };
     const projection = project({
       initial: new Map(),
+      // A view shows what `get` finds, so it is whole with whatever the table has.
+      onIncomplete: 'warn',
       apply: (rows, record) => applyTo(rows, [record], reading),
       [applyAppend]: (rows, records) => applyTo(rows, records, reading),
     });

@@ -91,6 +91,9 @@ const RECORDS_PER_CHECK = 256;
 const CONFIRMATION_MS = 5_000;
 const TOMBSTONE_CHECK_MS = 60_000;
 const TOMBSTONE_RETRY_MS = 500;
+const WAYS_OUT =
+  "retention.ms=-1 and retention.bytes=-1 keep all records of a topic, and `onIncomplete: 'warn'` (--on-incomplete warn) accepts what is left";
+const EXPIRY_WARNING = `a replay or rebuild from the first record will fail once retention has deleted that; ${WAYS_OUT}`;
 
 /** Reads the history of topics, and tracks a checkpoint from which to resume. */
 export class Replay<K, V> implements api.Replay<K, V> {
@@ -127,11 +130,12 @@ export class Replay<K, V> implements api.Replay<K, V> {
   ) {
     if (Object(options).topics !== undefined)
       throw argumentError('a replay has no `topics`; name them in its first argument');
-    const { from = 'earliest', onIncomplete = 'warn', ...others } = options;
+    const maySkip = (options.onOutOfRange ?? 'error') !== 'error';
+    const { from = 'earliest', onIncomplete = maySkip ? 'warn' : 'fail', ...others } = options;
     this.#topics = topicsOf(topics);
     this.#from = from;
     this.#mustBeWhole = oneOf('onIncomplete', onIncomplete, ['warn', 'fail']) === 'fail';
-    if (this.#mustBeWhole && (others.onOutOfRange ?? 'error') !== 'error') {
+    if (this.#mustBeWhole && maySkip) {
       throw argumentError(
         "`onOutOfRange` would pass records that `onIncomplete: 'fail'` needs; leave one out",
       );
@@ -324,8 +328,10 @@ export class Replay<K, V> implements api.Replay<K, V> {
     // passed is out of range.
     const wanted =
       isCheckpoint(this.#from) || this.#from === 'earliest' ? firsts.slice(known.length) : [];
-    const cut = wanted.find(({ offset }) => offset > 0);
+    const cut = wanted.find(({ offset, onlyCompacted }) => offset > 0 && !onlyCompacted);
     if (cut !== undefined) this.#incomplete(deletedRecords(cut));
+    if (this.#mustBeWhole && known.length === 0 && wanted.some(({ expires }) => expires))
+      this.#deps.logger.warn({ topic }, EXPIRY_WARNING);
     const seen = known.map((offset, at) => from?.tombstonesSeenTo?.[at] ?? offset);
     // A replay that has read no record of a partition needs none of its tombstones.
     const missed = firsts.find(
@@ -394,7 +400,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
   #incomplete(err: VarveError): void {
     if (this.#mustBeWhole || (err instanceof MissedTombstones && this.#deps.needsTombstones))
       throw err;
-    this.#deps.logger.warn({ err }, 'the replay is not whole');
+    this.#deps.logger.warn({ err }, 'the replay is not whole, as its options allow');
   }
 
   /** A replay that is slow or cut off may miss tombstones while it runs. */
@@ -480,7 +486,7 @@ const isCheckpoint = (from: StartPosition | Checkpoint): from is Checkpoint =>
 const deletedRecords = (first: PartitionOffset): VarveError =>
   new VarveError(
     'INCOMPLETE_REPLAY',
-    `the records of ${partitionName(first)} before offset ${first.offset} are deleted; retention.ms=-1 keeps all records of a topic`,
+    `the records of ${partitionName(first)} before offset ${first.offset} are deleted, so the result would not be whole; ${WAYS_OUT}`,
   );
 
 /**

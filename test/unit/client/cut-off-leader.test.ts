@@ -71,7 +71,8 @@ test('the last node still serves a projection, which warns', async () => {
   const options = { brokers: [`${hostOf(1)}:9095`], logger: recordingLogger(lines) };
   const { clients, transport } = cluster;
   const client = await cluster.run(openClient(options, { env: clients.env, transport }));
-  await cluster.run(client.admin().createTopic({ name: 't', partitionCount: 1 }));
+  const configs = { 'retention.ms': -1 };
+  await cluster.run(client.admin().createTopic({ name: 't', partitionCount: 1, configs }));
   await cluster.run(client.producer({ value: 'string' }).send({ topic: 't', value: 'v' }));
   const [leader] = await cluster.leaders(1, 't');
   for (const id of IDS) if (id !== leader) cluster.crash(id);

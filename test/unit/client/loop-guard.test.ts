@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { anotherClient } from '../../support/client-world.ts';
+import { anotherClient, NO_RETENTION } from '../../support/client-world.ts';
 import { MemoryDatabase } from '../../support/memory-database.ts';
 import { groupWorld } from './group/group-world.ts';
 
@@ -17,7 +17,7 @@ describe.each([
   ['a replay', (client) => client.replay('t')],
 ])('`close` cuts short %s', (_, loopOf) => {
   async function open() {
-    const world = await groupWorld();
+    const world = await groupWorld(1, NO_RETENTION);
     const { client, admin, run, send } = world;
     await run(Promise.all([admin.createTable('rows'), admin.createEventStore('events')]));
     await send([1]);

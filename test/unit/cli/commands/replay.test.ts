@@ -49,6 +49,15 @@ test('it goes on live, and Ctrl-C saves the position', async () => {
   expect((await untilEnd()).stdout).toBe('');
 });
 
+test('it fails if the first records are deleted, unless it accepts that', async () => {
+  const { untilEnd } = await topicWith('cut', 'a', 'b');
+  await client.admin().deleteRecords([{ topic: 'cut', partition: 0, beforeOffset: 1 }]);
+  const { code, stdout, stderr } = await untilEnd();
+  expect([code === 0, stdout]).toEqual([false, '']);
+  expect(stderr).toContain('--on-incomplete warn');
+  expect(await untilEnd('--on-incomplete', 'warn')).toMatchObject({ code: 0, stdout: 'b\n' });
+});
+
 test('records that could not be written come again', async () => {
   const { args, untilEnd } = await topicWith('broken', 'a');
   await run(args, { stdout: new BrokenPipe(0) });

@@ -7,6 +7,8 @@ import {
   levelCheckpoints,
 } from '../../../../src/client/replay/checkpoint-stores.ts';
 import { startBroker } from '../../../../src/testing/main.ts';
+import { NO_RETENTION } from '../../../support/client-world.ts';
+import { MemoryDatabase } from '../../../support/memory-database.ts';
 import { groupWorld } from '../group/group-world.ts';
 
 let broker;
@@ -199,7 +201,7 @@ test('a state with a Map that apply changes in place outlives a restart', async 
 const counting = { initial: 0, apply: (count) => count + 1 };
 
 test('saves that fail are told once for each reason', async () => {
-  const { client, send, pass, warnings } = await groupWorld();
+  const { client, send, pass, warnings } = await groupWorld(1, NO_RETENTION);
   await send([1]);
   const store = { load: async () => undefined, save: () => Promise.reject(new Error('disk full')) };
   const projection = client.projection('t', { ...counting, store });
@@ -211,7 +213,7 @@ test('saves that fail are told once for each reason', async () => {
 });
 
 test('a failure that nobody awaits is a warning, and the old state is not handed out', async () => {
-  const { client, send, pass, run, warnings } = await groupWorld();
+  const { client, send, pass, run, warnings } = await groupWorld(1, NO_RETENTION);
   const projection = client.projection('t', { ...counting, value: 'json' });
   await run(projection.caughtUp);
   await send(['oops']);
@@ -271,19 +273,56 @@ test.each([
 });
 
 test('an apply that awaits save is told why nothing moves', async () => {
-  const { client, send, pass, warnings } = await groupWorld();
+  const { client, send, pass, warnings } = await groupWorld(1, NO_RETENTION);
   await send([1]);
   const projection = client.projection('t', { initial: 0, apply: () => projection.save() });
   await pass(6_000);
   expect(warnings()).toEqual([expect.stringContaining('do not await `save`')]);
 });
 
-test('a projection whose first records are deleted warns, or fails if it is asked to', async () => {
-  const { client, cluster, send, run, failure, warnings } = await groupWorld();
+test('a replay or projection whose first records are deleted fails, unless it accepts that', async () => {
+  const { client, cluster, send, run, failure, warnings } = await groupWorld(1, NO_RETENTION);
   await send([1, 2, 3]);
   await cluster.deleteRecords('t', 0, 2);
+  expect((await failure(client.projection('t', counting).caughtUp)).code).toBe('INCOMPLETE_REPLAY');
+  expect((await failure(Array.fromAsync(client.replay('t')))).code).toBe('INCOMPLETE_REPLAY');
+  for (const accepting of [{ onIncomplete: 'warn' }, { onOutOfRange: 'earliest' }])
+    await run(client.projection('t', { ...counting, ...accepting }).caughtUp);
+  expect(warnings()).toEqual(Array(2).fill(expect.stringContaining('t-0 before offset 2')));
+});
+
+test('a topic that is only compacted is whole, wherever it starts', async () => {
+  const { client, admin, cluster, send, run, warnings } = await groupWorld(1, NO_RETENTION);
+  await send([1, 2, 3], (value) => ({ key: `${value}` }));
+  await cluster.deleteRecords('t', 0, 2);
+  await run(admin.alterConfigs([{ name: 't', set: { 'cleanup.policy': 'compact' } }]));
   await run(client.projection('t', counting).caughtUp);
-  const strict = client.projection('t', { ...counting, onIncomplete: 'fail' });
-  expect((await failure(strict.caughtUp)).code).toBe('INCOMPLETE_REPLAY');
-  expect(warnings()).toEqual([expect.stringContaining('t-0 before offset 2 are deleted')]);
+  expect(warnings()).toEqual([]);
+});
+
+test('a first start tells of retention, and a rebuild after it keeps what was saved', async () => {
+  const { client, admin, cluster, send, run, warnings } = await groupWorld(1, NO_RETENTION);
+  await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': '86400000' } }]));
+  await send([1, 2, 3]);
+  const db = new MemoryDatabase();
+  const saves = [];
+  const store = { load: async () => saves.at(-1), save: async (next) => void saves.push(next) };
+  const start = (version) => [
+    client.projection('t', { version, store, initial: 0, apply: (count) => count + 1 }),
+    client.databaseProjection('t', {
+      version,
+      name: 'n',
+      store: db.store,
+      clear: (tx) => tx.rows.splice(0),
+      write: (records, tx) => tx.rows.push(...records),
+    }),
+  ];
+  for (const _ of ['first start', 'restart'])
+    await run(Promise.all(start(1).map((each) => each.caughtUp.then(() => each.close()))));
+  expect(warnings()).toEqual(Array(2).fill(expect.stringContaining('once retention has deleted')));
+  await cluster.deleteRecords('t', 0, 2);
+  const rebuilds = start(2).map((each) => each.caughtUp.finally(() => each.close()));
+  for (const { reason } of await run(Promise.allSettled(rebuilds)))
+    expect(reason.code).toBe('INCOMPLETE_REPLAY');
+  expect([saves.at(-1).state, db.rows.length]).toEqual([3, 3]);
 });

@@ -1,12 +1,13 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { startBroker } from '../../../../src/testing/main.ts';
+import { NO_RETENTION } from '../../../support/client-world.ts';
 import { command } from '../../../support/command.ts';
 import { valuesOf } from '../group/group-world.ts';
 import { transactionWorld } from './transaction-world.ts';
 
 /** `out` has 1, a marker, an aborted 2, a marker, an open 3 at offset 4, and a plain 4. */
 async function withOpenEnd() {
-  const world = await transactionWorld();
+  const world = await transactionWorld(1, NO_RETENTION);
   await (await world.leaveOpen(1))(true);
   await (await world.leaveOpen(2))(false);
   const end = await world.leaveOpen(3);

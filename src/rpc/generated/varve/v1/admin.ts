@@ -468,6 +468,8 @@ export interface OffsetAnswer {
   readonly compactedTo: number;
   readonly highWatermark?: number | undefined;
   readonly recordCount?: number | undefined;
+  readonly expires?: boolean | undefined;
+  readonly onlyCompacted?: boolean | undefined;
 }
 
 export interface DeleteRecordsRequest {

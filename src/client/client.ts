@@ -12,11 +12,7 @@ import type { GroupConsumerOptions } from './api/group.ts';
 import type { FindOptions, KeyedOptions, StoreOptions } from './api/keys.ts';
 import type { Pipeline, PipelineHandler, PipelineOptions } from './api/pipeline.ts';
 import type { ProducerOptions } from './api/producer.ts';
-import type {
-  DatabaseProjectionOptions,
-  NamedProjectionOptions,
-  ProjectionOptions,
-} from './api/projection.ts';
+import type { NamedProjectionOptions, ProjectionOptions } from './api/projection.ts';
 import type { QueueOptions } from './api/queue.ts';
 import type { ConsumerRecord } from './api/records.ts';
 import type { ReplayOptions } from './api/replay.ts';
@@ -48,7 +44,8 @@ import { Producer } from './producer/producer.ts';
 import { ProducerHosts } from './producer/producer-hosts.ts';
 import type { ProducerLimits } from './producer/producer-options.ts';
 import { Queue } from './queue/queue.ts';
-import { type AnyDatabaseOptions, DatabaseProjection } from './replay/database-projection.ts';
+import { DatabaseProjection } from './replay/database-projection.ts';
+import type { NamedOptions } from './replay/elected-writer.ts';
 import { applyAppend, Projection, type ProjectionDeps } from './replay/projection.ts';
 import { Replay, type ReplayDeps } from './replay/replay.ts';
 import { Requester } from './request/requester.ts';
@@ -277,9 +274,9 @@ class Client implements api.Client {
 
   databaseProjection<Tx, K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     topic: string | readonly string[],
-    options: DatabaseProjectionOptions<K, V> | NamedProjectionOptions<Tx, K, V>,
+    options: NamedProjectionOptions<Tx, K, V>,
   ): DatabaseProjection {
-    const any = options as AnyDatabaseOptions;
+    const any = options as NamedOptions;
     return this.#track(
       (onClosed) => new DatabaseProjection(any, this.#projectionDeps(topic, onClosed)),
     );

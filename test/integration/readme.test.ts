@@ -266,22 +266,18 @@ test.concurrent('the programs of the page on event stores run in their order', a
   ]);
 
   const total = example('src/manual/guides/read-your-write.md', 'Read your own write');
-  const database = example('src/manual/guides/database.md', 'Without a name');
-  const balances = async (code: string) =>
-    JSON.parse(await run(code)).map(({ balance }) => balance);
+  const database = example('src/manual/guides/database.md', 'Another database');
   const killedAt = (code: string, line: string) =>
     start(code.replace(line, "process.kill(process.pid, 'SIGKILL'); $&")).closed;
-  expect([await run(total), await balances(database)]).toEqual(['55\n', [20, 35]]);
+  expect([await run(total), await run(database)]).toEqual(['55\n', '55\n']);
   // These runs apply a new event, and die before they have saved their checkpoints.
   expect(await killedAt(total, 'console.log')).toEqual([null, 'SIGKILL']);
-  expect(await killedAt(database, "db.prepare('REPLACE")).toEqual([null, 'SIGKILL']);
-  expect([await run(total), await balances(database)]).toEqual(['65\n', [20, 45]]);
-  const named = example('src/manual/guides/database.md', 'Another database');
-  expect(await run(named)).toBe('65\n');
-  const doubled = database.replace('version: 1', 'version: 2').replace('value.amount', '2 * $&');
-  expect(await balances(doubled)).toEqual([40, 90]);
+  expect(await killedAt(database, "db.exec('COMMIT")).toEqual([null, 'SIGKILL']);
+  expect([await run(total), await run(database)]).toEqual(['65\n', '65\n']);
+  const doubled = database.replace('clear:', 'version: 2, $&').replace('value.amount', '2 * $&');
+  expect(await run(doubled)).toBe('130\n');
   expect(await run(example('src/manual/guides/erase.md', 'Erase a key'))).toBe('');
-  expect([await balances(doubled), await run(named)]).toEqual([[40], '20\n']);
+  expect(await run(doubled)).toBe('40\n');
   expect(await run(example('src/manual/guides/find-a-key.md', 'Find a key in any topic'))).toBe(
     "[ '/cart', '/home' ]\n",
   );

@@ -9,7 +9,6 @@ import type { Pipeline, PipelineHandler, PipelineOptions } from './pipeline.ts';
 import type { Producer, ProducerOptions } from './producer.ts';
 import type {
   DatabaseProjection,
-  DatabaseProjectionOptions,
   NamedProjectionOptions,
   Projection,
   ProjectionOptions,
@@ -114,20 +113,12 @@ export interface Client extends AsyncDisposable {
   ): Projection<State>;
 
   /**
-   * A projection into the application's database for several instances: among those with the same
-   * `name`, one writes and the others stand by.
+   * A projection into the application's database, which keeps rows and checkpoint in one
+   * transaction. Among the instances with the same `name`, one writes and the others stand by.
    */
   databaseProjection<Tx, K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     topic: string | readonly string[],
     options: NamedProjectionOptions<Tx, K, V>,
-  ): DatabaseProjection;
-  /**
-   * A projection into the application's database, which keeps rows and checkpoint in one
-   * transaction.
-   */
-  databaseProjection<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
-    topic: string | readonly string[],
-    options: DatabaseProjectionOptions<K, V>,
   ): DatabaseProjection;
 
   /**

@@ -101,32 +101,14 @@ export interface Projection<State> extends Running {
   close(options?: CloseOptions): Promise<void>;
 }
 
-/** Options of `Client.databaseProjection` for an application that runs only once at a time. */
-export interface DatabaseProjectionOptions<
+/** Another name of `NamedProjectionOptions`. */
+export type DatabaseProjectionOptions<
+  Tx,
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',
-> extends Versioned,
-    Omit<ReplayOptions<K, V>, 'from'> {
-  /** Returns the checkpoint of the last `write`; undefined if there was none. */
-  readonly load: () => Checkpoint | undefined | Promise<Checkpoint | undefined>;
-  /**
-   * Changes the rows and stores the checkpoint, in one transaction. It gets whole appends: up to
-   * 1,000 records, or one larger append.
-   */
-  readonly write: (
-    records: readonly ConsumerRecord<OutputOf<K>, OutputOf<V>>[],
-    checkpoint: Checkpoint,
-  ) => unknown;
-  /** Deletes the rows and the checkpoint, in one transaction, before a rebuild. */
-  readonly clear: () => unknown;
-  /**
-   * Retries after errors as a named projection does; false by default. Each retry calls `load`,
-   * which must read the database again. A function returns true for further transient errors.
-   */
-  readonly retry?: boolean | ((error: unknown) => boolean);
-}
+> = NamedProjectionOptions<Tx, K, V>;
 
-/** Options of `Client.databaseProjection` for an application with several instances. */
+/** Options of `Client.databaseProjection`. */
 export interface NamedProjectionOptions<
   Tx,
   K extends Serialization = 'bytes',

@@ -21,17 +21,6 @@ export interface WriterDeps {
   readonly stopped: AbortSignal;
 }
 
-/** The part in which database projections with and without a name differ. */
-export interface DatabaseWriter {
-  readonly isActive: boolean;
-  /** Resolves after `stopped` has aborted, and the last write has ended. */
-  run(): Promise<void>;
-  /** There is a new wait. */
-  settle(): void;
-  /** Frees what it holds, although a write may still run. */
-  release?(): Promise<void>;
-}
-
 /** Collects the records of a replay into writes to a database. None ends within an append. */
 export class DatabaseFeed {
   readonly replay: AnyReplay;

@@ -4,37 +4,37 @@ import type * as api from '../api/projection.ts';
 import type { RecordPlace } from '../api/records.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { closeWith, onlyKnown } from '../options.ts';
-import type { DatabaseWriter, WriterDeps } from './database-feed.ts';
 import { ElectedWriter, type NamedOptions } from './elected-writer.ts';
 import { Milestones } from './milestones.ts';
 import { checkVersion, type ProjectionDeps, replayNames } from './projection.ts';
 import { RecordWaits } from './record-waits.ts';
 import { awaitEnd } from './slow-close.ts';
-import { type SoleOptions, SoleWriter } from './sole-writer.ts';
 
-export type AnyDatabaseOptions = SoleOptions | NamedOptions;
+const names = {
+  name: true,
+  store: true,
+  write: true,
+  clear: true,
+  version: true,
+  onRefused: true,
+  sessionTimeoutMs: true,
+  ...replayNames,
+};
 
-const shared = { write: true, clear: true, version: true, name: true, ...replayNames };
-const soleNames = { load: true, retry: true, ...shared };
-const namedNames = { store: true, onRefused: true, sessionTimeoutMs: true, ...shared };
-
-const isNamed = (options: AnyDatabaseOptions): options is NamedOptions =>
-  Object(options).name !== undefined || Object(options).store !== undefined;
-
-function checkOptions(options: AnyDatabaseOptions): void {
-  if (!isNamed(options)) onlyKnown('a database projection', options, soleNames);
-  else if (options.store !== undefined) onlyKnown('a named projection', options, namedNames);
-  for (const name of isNamed(options) ? ['write', 'clear'] : ['load', 'write', 'clear']) {
-    if (typeof Reflect.get(options, name) !== 'function')
-      throw argumentError(`option \`${name}\` must be a function`);
+function checkOptions(options: NamedOptions): void {
+  const { name, store, onRefused } = Object(options);
+  if (name === undefined || store === undefined) {
+    throw argumentError(
+      'a database projection needs a `name` and a `store`, which keep a second instance from counting each record again; to keep existing rows, first store the JSON of their checkpoint as the text of that name',
+    );
   }
-  const { onRefused, retry = false } = Object(options);
+  onlyKnown('a database projection', options, names);
+  for (const option of ['write', 'clear'] as const) {
+    if (typeof options[option] !== 'function')
+      throw argumentError(`option \`${option}\` must be a function`);
+  }
   if (onRefused !== undefined && typeof onRefused !== 'function')
     throw argumentError('option `onRefused` must be a function that returns to skip, or throws');
-  if (typeof retry !== 'boolean' && typeof retry !== 'function')
-    throw argumentError(
-      'option `retry` must be a boolean, or a function that tells transient errors',
-    );
   checkVersion(options);
 }
 
@@ -43,40 +43,28 @@ export class DatabaseProjection implements api.DatabaseProjection {
   readonly #signal: AbortSignal | undefined;
   readonly #deps: ProjectionDeps;
   readonly #waits: RecordWaits;
-  readonly #writer: DatabaseWriter;
+  readonly #writer: ElectedWriter;
   readonly #milestones = new Milestones();
   readonly #stop = new AbortController();
   /** All that the writer calls runs within it. */
   readonly #scope = { isOver: false };
 
   /** `Client.databaseProjection` makes them. */
-  constructor(options: AnyDatabaseOptions, deps: ProjectionDeps) {
+  constructor(options: NamedOptions, deps: ProjectionDeps) {
     checkOptions(options);
     this.#signal = options.signal;
     this.#deps = deps;
     this.#waits = new RecordWaits(deps.topics, deps.timers, deps.requestTimeoutMs);
-    const {
-      load,
-      write,
-      clear,
-      version,
-      name,
-      store,
-      sessionTimeoutMs,
-      onRefused,
-      retry,
-      ...replaying
-    } = options as Partial<SoleOptions & Omit<NamedOptions, keyof SoleOptions>> & { name?: string };
-    const writerDeps: WriterDeps = {
+    const { write, clear, version, name, store, sessionTimeoutMs, onRefused, ...replaying } =
+      options;
+    this.#writer = new ElectedWriter(options, {
+      ...deps,
       open: (from, onWaiting) =>
         deps.replay({ ...replaying, from }, () => runInScope(this.#scope, onWaiting)),
       waits: this.#waits,
       onCaughtUp: () => this.#milestones.goLive(),
       stopped: this.#stop.signal,
-    };
-    this.#writer = isNamed(options)
-      ? new ElectedWriter(options, { ...deps, ...writerDeps })
-      : new SoleWriter(options, { ...deps, ...writerDeps });
+    });
     const running = runInScope(this.#scope, () => this.#writer.run());
     running.then(this.#milestones.done.resolve, (error: unknown) => this.#failed(error));
   }
@@ -117,7 +105,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
       await awaitEnd(this.#milestones.done.promise, signal, this.#deps).catch(() =>
         this.#milestones.done.resolve(),
       );
-    await this.#writer.release?.();
+    await this.#writer.release();
     this.#milestones.caughtUp.reject(closedError('projection'));
     this.#waits.end(closedError('projection'));
     this.#deps.onClosed();

@@ -7,12 +7,7 @@ import type { Serialization } from '../api/serialization.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import type { Election } from '../group/election.ts';
 import { text, wholeNumber } from '../options.ts';
-import {
-  type AnyReplay,
-  DatabaseFeed,
-  type DatabaseWriter,
-  type WriterDeps,
-} from './database-feed.ts';
+import { type AnyReplay, DatabaseFeed, type WriterDeps } from './database-feed.ts';
 import { Fenced, FencedStore, isMistake, type Stored, Unreachable } from './fenced-store.ts';
 import { LagReport, reportUnread } from './lag-report.ts';
 import { type ProjectionDeps, withVersion } from './projection.ts';
@@ -34,10 +29,10 @@ const RIVAL_POLL_MS = 1_000;
 const WAITING = 'the projection waits for its database';
 
 /**
- * Writes for a projection with a name, while it is elected. The election only avoids wasted work:
+ * Writes for a database projection, while it is elected. The election only avoids wasted work:
  * the compare-and-set in each transaction is what keeps a record from counting twice.
  */
-export class ElectedWriter implements DatabaseWriter {
+export class ElectedWriter {
   readonly #options: NamedOptions;
   readonly #deps: WriterDeps & ProjectionDeps;
   readonly #sessionTimeoutMs: number;
@@ -88,6 +83,7 @@ export class ElectedWriter implements DatabaseWriter {
     return this.#term?.aborted === false;
   }
 
+  /** Resolves after `stopped` has aborted, and the last write has ended. */
   async run(): Promise<void> {
     try {
       let election = await this.#start();
@@ -105,10 +101,12 @@ export class ElectedWriter implements DatabaseWriter {
     }
   }
 
+  /** There is a new wait. */
   settle(): void {
     this.#progress.settle();
   }
 
+  /** Leaves the election, although a write may still run. */
   async release(): Promise<void> {
     this.#end.abort();
     this.#lag.pause();
@@ -318,8 +316,7 @@ export class ElectedWriter implements DatabaseWriter {
       );
     };
     const fail = (error: unknown): never => {
-      if (!(error instanceof Retry))
-        reportRefusal(error, blamed, 'fix `write`, or skip events with `onRefused`', logger);
+      if (!(error instanceof Retry)) reportRefusal(error, blamed, logger);
       throw error;
     };
     try {

@@ -43,7 +43,7 @@ export class FencedStore<Tx> {
     for (const method of ['load', 'transaction', 'compareAndSet'] as const) {
       if (typeof store?.[method] === 'function') continue;
       throw argumentError(
-        'a projection with a `name` needs a `store` with `load`, `transaction` and `compareAndSet`, which fences other instances; give `postgresStore(pool)`, for example',
+        'a database projection needs a `store` with `load`, `transaction` and `compareAndSet`, which fences other instances; give `postgresStore(pool)`, for example',
       );
     }
     if (store.isTransient !== undefined && typeof store.isTransient !== 'function')

@@ -72,7 +72,7 @@ export const isTransientDatabaseError = (error: unknown): boolean =>
   );
 
 /** Whether a host refuses, drops or ignores the connection. */
-export const isNetworkError = (error: unknown): boolean =>
+const isNetworkError = (error: unknown): boolean =>
   withCauses(error).some(({ code }) => NETWORK.test(String(code)));
 
 /**

@@ -46,7 +46,7 @@ export class WriteRetries {
   readonly #suspects = new Set<string>();
 
   /** @param timeoutMs after this long, the database may end a transaction */
-  constructor(timeoutMs: number = Number.POSITIVE_INFINITY) {
+  constructor(timeoutMs: number) {
     this.#timeoutMs = timeoutMs;
   }
 
@@ -104,8 +104,9 @@ export function describeBatch({ records, isDivisible }: Batch): string {
 }
 
 /** Names the records that end a projection. The error is not wrapped, as programs compare it. */
-export function reportRefusal(err: unknown, batch: Batch, advice: string, logger: Logger): void {
+export function reportRefusal(err: unknown, batch: Batch, logger: Logger): void {
   if (batch.records.length === 0) return;
+  const advice = 'fix `write`, or skip events with `onRefused`';
   logger.warn({ err }, `the projection cannot write ${describeBatch(batch)}, and ends; ${advice}`);
   const { topic, partition, offset } = batch.records[0]!;
   if (!batch.isDivisible && Object(err).record === undefined)

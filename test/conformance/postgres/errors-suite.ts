@@ -6,6 +6,7 @@ import { inspect } from 'node:util';
 import { isOutage, isTransientDatabaseError } from '../../../src/client/replay/transient-errors.ts';
 import { startBroker } from '../../../src/testing/main.ts';
 import { until } from '../../support/cluster-processes.ts';
+import { MemoryDatabase } from '../../support/memory-database.ts';
 import { recordingLogger } from '../../support/recording-logger.ts';
 import type { Suite } from '../check.ts';
 import { owning } from '../deploy/tools.ts';
@@ -115,15 +116,12 @@ async function outlastRestart(world: World, route: keyof World['routes']): Promi
           errors.push(error);
           throw error;
         });
-    let stored: never;
+    const { store } = new MemoryDatabase();
     const projection = client.databaseProjection(topic, {
-      retry: true,
+      name: `${topic} ${library}`,
+      store: { ...store, load: (name) => reach().then(() => store.load(name)) },
       clear() {},
-      load: () => reach().then(() => stored),
-      async write(_, checkpoint) {
-        await reach();
-        stored = checkpoint as never;
-      },
+      write: reach,
     });
     runs.push({ library, errors, projection: stack.use(projection) });
     await projection.reached(await append());

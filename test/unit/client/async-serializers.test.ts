@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { VarveError } from '../../../src/client/errors.ts';
+import { MemoryDatabase } from '../../support/memory-database.ts';
 import { groupWorld, numbers, ways } from './group/group-world.ts';
 
 const all = { from: 'earliest', until: 'end' } as const;
@@ -299,7 +300,9 @@ describe('a reader', () => {
     const [value, seen] = [down(60_000), []];
     const note = (record) => void seen.push(record);
     const own =
-      kind === 'projection' ? { initial: 0, apply: note } : { load() {}, clear() {}, write: note };
+      kind === 'projection'
+        ? { initial: 0, apply: note }
+        : { name: 'n', store: new MemoryDatabase().store, clear() {}, write: note };
     const projection = client[kind]('t', {
       ...own,
       value,

@@ -9,6 +9,7 @@ const outcomeOf = (call) =>
     (error) => error.code,
   );
 const load = async () => undefined;
+const inDatabase = () => ({ name: 'p', store: new MemoryDatabase().store, clear() {} });
 
 describe.each([
   ['watch', (client) => client.table('rows').watch('k')],
@@ -32,7 +33,7 @@ describe.each([
     const start = () =>
       outcomes.length < 3 ? void outcomes.push(outcomeOf(loop())) : sleep(5_000);
     other.projection('t', { initial: [], apply: start });
-    other.databaseProjection('t', { load, write: start, clear() {} });
+    other.databaseProjection('t', { ...inDatabase(), write: start });
     await run(other.producer({ transactionalId: 'x' }).transaction(start));
     await run(sleep(2_000));
     await send([2]);
@@ -161,15 +162,14 @@ describe.each([
     expect([await run(Promise.race([outcome, sleep(15_000)])), db.rows]).toEqual(['CLOSED', []]);
   });
 
-  test.each(['load', 'clear'])('in `%s`, and its projection writes nothing', async (name) => {
+  test('in `clear`, and its projection writes nothing', async () => {
     const world = await open();
     const { client, run, sleep, loop } = world;
     const written = [];
     const { done } = (await anotherClient(world)).databaseProjection('t', {
-      load: async () => ({ offsets: [], version: 'old' }),
-      clear() {},
+      ...inDatabase(),
       write: (records) => void written.push(records),
-      [name]: () => loop().then(load),
+      clear: loop,
     });
     const outcome = outcomeOf(done);
     await run(sleep(2_000));
@@ -184,7 +184,7 @@ describe.each([
       const saved = [];
       const save = async (one) => void saved.push(one);
       const write = (records) => loop().then(() => save(records));
-      if (kind === 'database') client.databaseProjection('t', { load, write, clear() {} });
+      if (kind === 'database') client.databaseProjection('t', { ...inDatabase(), write });
       else client.projection('t', { initial: [], apply: loop, store: { load, save } });
       await run(sleep(2_000));
       const abort = new AbortController();

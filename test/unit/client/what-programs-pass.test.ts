@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { headerText, partitionForKey } from '../../../src/client/main.ts';
+import { MemoryDatabase } from '../../support/memory-database.ts';
 import { groupWorld, numbers, T0 } from './group/group-world.ts';
 
 const all = { from: 'earliest', until: 'end' } as const;
@@ -67,7 +68,12 @@ test.each(
     replay: (client) => client.replay('t'),
     projection: (client) => client.projection('t', { initial: 0, apply() {} }),
     'database projection': (client) =>
-      client.databaseProjection('t', { load() {}, clear() {}, write() {} }),
+      client.databaseProjection('t', {
+        name: 'n',
+        store: new MemoryDatabase().store,
+        clear() {},
+        write() {},
+      }),
   }),
 )('`close` of a %s with an unknown option closes, and then rejects', async (_, make) => {
   const { client, run } = await groupWorld();

@@ -46,9 +46,7 @@ const kinds: Record<string, (client: Client, work: Work, more?: object) => Runni
   pipeline: (client, work, more) =>
     client.startPipeline({ ...member, concurrency: 1, ...more }, work),
   projection: (client, apply, more) => client.projection('work', { initial: {}, apply, ...more }),
-  'database projection': (client, write, more) =>
-    client.databaseProjection('work', { load() {}, clear() {}, write, ...more }),
-  'named projection': (client, write, more) => {
+  'database projection': (client, write, more) => {
     const { store } = new MemoryDatabase();
     return client.databaseProjection('work', { name: 'n', store, clear() {}, write, ...more });
   },
@@ -286,16 +284,7 @@ describe('the signal of `close` ends the wait for a callback that is stuck', () 
     if (/member|pipeline/.test(name))
       for (const hook of ['onAssigned', 'onRevoked']) add(hook, (stuck) => ({ [hook]: stuck }));
     if (name === 'projection') add('store.load', (load) => ({ store: { load, save() {} } }));
-    if (name === 'named projection') add('clear', (clear) => ({ clear }));
-    if (name === 'database projection') {
-      add('load', (load) => ({ load }));
-      rows[`${name}, clear`] = async (client, clear) => {
-        const written = Promise.withResolvers();
-        const former = start(client, (_, checkpoint) => written.resolve(checkpoint));
-        await written.promise.then(() => former.close());
-        return start(client, () => {}, { load: () => written.promise, version: 2, clear });
-      };
-    }
+    if (name === 'database projection') add('clear', (clear) => ({ clear }));
   }
   const record = { topic: 'work', value: 1 };
   /** For what has no `done`. */

@@ -174,7 +174,7 @@ test('two instances that are both elected apply each record once', async () => {
 
 test('rows without a checkpoint are cleared, and so are those of another version', async () => {
   const { db, start, append, run } = await instancesWorld();
-  db.rows = ['of a projection without a name'];
+  db.rows = ['of another program'];
   await append();
   const old = await start();
   expect(db.rows).toEqual([0]);
@@ -261,11 +261,24 @@ test.each([
   expect(db.rows).toEqual([]);
 });
 
-test('a name without a store is refused, and so is a store without a name', async () => {
+test('rows stay if their checkpoint is stored under the name', async () => {
+  const { client, db, start, append, run } = await instancesWorld();
+  await append();
+  const { topicId } = await run(client.admin().describeTopic('e'));
+  const ends = await run(client.admin().listOffsets([{ topic: 'e', partition: 0, at: 'latest' }]));
+  db.rows = ['kept'];
+  db.text = JSON.stringify({ topic: 'e', topicId, offsets: ends.map(({ offset }) => offset) });
+  const { projection } = await start();
+  await run(projection.reached(await append()));
+  expect(db.rows).toEqual(['kept', 1]);
+});
+
+test('a database projection without a name or without a store is refused', async () => {
   const { client, db } = await instancesWorld();
   const open = (more) => () => client.databaseProjection('e', { write() {}, clear() {}, ...more });
-  expect(open({ name: 'n', load() {} })).toThrow('needs a `store`');
-  expect(open({ store: db.store })).toThrow('name must be a text');
+  for (const part of [{ load() {} }, { name: 'n' }, { store: db.store }])
+    expect(open(part)).toThrow('needs a `name` and a `store`');
+  expect(open({ name: 'n', store: {} })).toThrow('needs a `store` with');
   expect(open({ name: '', store: db.store })).toThrow('`name` is empty');
   expect(open({ name: 'a\ud83d', store: db.store })).toThrow('half a surrogate pair');
   expect(open({ name: 'n', store: db.store, load() {} })).toThrow('has no `load`');

@@ -3,6 +3,7 @@ import { delay } from '../../../../src/env/abortable.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { RpcCode, RpcError } from '../../../../src/rpc/transport.ts';
 import { refuseWith } from '../../../support/faulty-transport.ts';
+import { MemoryDatabase } from '../../../support/memory-database.ts';
 import { keysWorld } from '../keys/keys-world.ts';
 
 const ANY = { expected: 'any' };
@@ -25,18 +26,18 @@ function memoryStore() {
 
 /** Commits rows and checkpoint together, after a while. */
 function database({ env }) {
-  const db = { rows: [], checkpoint: undefined, batches: [], failsAt: undefined };
+  const db = Object.assign(new MemoryDatabase(), { batches: [], failsAt: undefined });
   const options = {
     value: 'json',
-    load: () => db.checkpoint && JSON.parse(db.checkpoint),
-    async write(records, checkpoint) {
+    name: 'n',
+    store: db.store,
+    async write(records, tx) {
       await delay(50, env.timers);
       if (records.some(({ value }) => value === db.failsAt)) throw new Error('rolled back');
-      db.rows.push(...records.map(({ value }) => value));
+      tx.rows.push(...records.map(({ value }) => value));
       db.batches.push(records.length);
-      db.checkpoint = JSON.stringify(checkpoint);
     },
-    clear: () => Object.assign(db, { rows: [], checkpoint: undefined }),
+    clear: (tx) => tx.rows.splice(0),
   };
   return { db, options };
 }
@@ -257,11 +258,11 @@ test('nor while the leader does not tell whether tombstones are gone', async () 
   expect([...view].map(({ key }) => key)).toEqual(['kept', 'other']);
 });
 
-test('a rebuild waits for the running write', async () => {
+test('nothing is written after a missed deletion before the rebuild', async () => {
   const { db, calls, hooks, env, pass } = await afterMissedDeletion();
   hooks.write = () => delay(100_000, env.timers);
   await pass(400_000);
-  expect(calls).toEqual(['write', 'done', 'clear', 'done', 'write', 'done']);
+  expect(calls).toEqual(['clear', 'done', 'write', 'done']);
   expect(db.rows).toEqual(['kept', 'new']);
 });
 

@@ -5,6 +5,7 @@ import {
   isTransientDatabaseError,
 } from '../../../../src/client/replay/transient-errors.ts';
 import { startBroker } from '../../../../src/testing/main.ts';
+import { MemoryDatabase } from '../../../support/memory-database.ts';
 
 /** The shapes are those that the conformance suite `database-errors` gets from the real libraries. */
 
@@ -84,7 +85,7 @@ test('data in an error decides nothing, and odd errors do no harm', () => {
     expect(verdictOn(failure)).toBe('permanent');
 });
 
-test('a projection without a name outlasts an outage only after its database has worked', async () => {
+test('a projection outlasts an outage only after its database has worked', async () => {
   await using broker = await startBroker();
   await using client = await broker.connect();
   await client.admin().createEventStore('e', { partitionCount: 1 });
@@ -92,11 +93,11 @@ test('a projection without a name outlasts an outage only after its database has
   const failure = ofServer('08P01', 'FATAL');
   let failures = 3;
   const reach = async () => (failures-- > 0 ? Promise.reject(failure) : undefined);
-  const options = { retry: true, clear() {}, load: () => undefined, write: reach };
+  const { store } = new MemoryDatabase();
+  const options = { name: 'n', store, clear() {}, write: reach };
   await using outlasting = client.databaseProjection('e', options);
   await outlasting.caughtUp;
   failures = 3;
-  await expect(client.databaseProjection('e', { ...options, load: reach }).done).rejects.toBe(
-    failure,
-  );
+  const unreached = { ...options, store: { ...store, load: reach } };
+  await expect(client.databaseProjection('e', unreached).done).rejects.toBe(failure);
 });

@@ -154,24 +154,6 @@ test('batches grow again after a failure', async () => {
   expect([sizes[7], Math.max(...sizes.slice(7))]).toEqual([2, 16]);
 });
 
-test('with `retry`, a projection without a name outlasts locks and names a refused event', async () => {
-  const { client, failure } = await backlog(10);
-  const db = { rows: [], checkpoint: undefined, locks: 8 };
-  const projection = client.databaseProjection('e', {
-    value: 'json',
-    retry: (error) => Object(error).code === 'locked',
-    load: () => db.checkpoint,
-    clear() {},
-    write(records, checkpoint) {
-      const values = records.map(({ value }) => value);
-      if (db.locks-- > 0) throw coded('locked');
-      if (values.includes(15)) throw coded('22021');
-      Object.assign(db, { rows: [...db.rows, ...values], checkpoint });
-    },
-  });
-  expect([(await failure(projection.done)).record.offset, db.rows]).toEqual([14, upTo(14)]);
-});
-
 test("SQLite's locks and full disks are transient, and its constraints are not", async () => {
   await using folder = new TemporaryFolder();
   using one = new DatabaseSync(`${folder.path}/db`);

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { delay } from '../../../../src/env/abortable.ts';
+import { MemoryDatabase } from '../../../support/memory-database.ts';
 import { keysWorld } from '../keys/keys-world.ts';
 
 const ANY = { expected: 'any' };
@@ -37,9 +38,14 @@ async function ledgerWorld() {
 describe('a database', () => {
   function writesOf(client, more = {}, topic = 'e') {
     const writes = [];
-    const write = (records, { offsets }) =>
-      writes.push([records.length, sum(records.map(({ value }) => value)), offsets[0]]);
-    const options = { value: 'json', load() {}, clear() {}, write, ...more };
+    const write = (records, { text }) =>
+      writes.push([
+        records.length,
+        sum(records.map(({ value }) => value)),
+        JSON.parse(text).offsets[0],
+      ]);
+    const { store } = new MemoryDatabase();
+    const options = { name: 'n', store, value: 'json', clear() {}, write, ...more };
     return { writes, projection: client.databaseProjection(topic, options) };
   }
 

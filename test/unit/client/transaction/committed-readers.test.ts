@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { startBroker } from '../../../../src/testing/main.ts';
 import { NO_RETENTION } from '../../../support/client-world.ts';
 import { command } from '../../../support/command.ts';
+import { MemoryDatabase } from '../../../support/memory-database.ts';
 import { valuesOf } from '../group/group-world.ts';
 import { transactionWorld } from './transaction-world.ts';
 
@@ -77,7 +78,8 @@ test('projections catch up before an open transaction, and pass markers', async 
   const rows = [];
   const inDatabase = client.databaseProjection('out', {
     value: 'json',
-    load: () => undefined,
+    name: 'n',
+    store: new MemoryDatabase().store,
     clear() {},
     write: (records) => void rows.push(...records.map(({ value }) => value)),
   });

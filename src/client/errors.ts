@@ -63,6 +63,8 @@ export interface VarveErrorOptions extends ErrorOptions {
   readonly conflicts?: readonly VersionConflict[];
   /** The `id` with which a write can be repeated safely. */
   readonly appendId?: string;
+  /** The result of each item of a list, of which some have failed. */
+  readonly outcomes?: readonly { readonly error: VarveError | undefined }[];
 }
 
 /** A key that did not have the expected version. */
@@ -107,6 +109,11 @@ export class VarveError extends Error {
    * safely.
    */
   declare readonly appendId?: string;
+  /**
+   * If an admin call that changes a list has failed for some items: what it would have returned. The
+   * items without an `error` are done.
+   */
+  declare readonly outcomes?: readonly { readonly error: VarveError | undefined }[];
 
   /** Makes an error, for example for a fake in a test. */
   constructor(code: KnownErrorCode | (string & {}), message: string, options?: VarveErrorOptions) {
@@ -116,6 +123,7 @@ export class VarveError extends Error {
     this.record = options?.record;
     if (options?.conflicts !== undefined) this.conflicts = options.conflicts;
     if (options?.appendId !== undefined) this.appendId = options.appendId;
+    if (options?.outcomes !== undefined) this.outcomes = options.outcomes;
     Object.defineProperty(this, brand, { value: true });
   }
 }

@@ -2,6 +2,7 @@ import { type Cluster, isPassing } from '../backup/cluster.ts';
 import { BackupError } from '../backup/errors.ts';
 import { pieceBytesOf } from '../backup/restore/carry-out.ts';
 import type { Transfer } from '../backup/transfer.ts';
+import { outcomesOf } from '../client/admin/failed-items.ts';
 import { Retry } from '../client/retry.ts';
 import { delay } from '../env/abortable.ts';
 import { SerialQueue } from '../env/concurrency.ts';
@@ -151,10 +152,9 @@ export class Copier {
       const had = closedTopic(image, topic).configs;
       const changed = Object.entries(configs).filter(([key, value]) => had.get(key) !== value);
       if (changed.length === 0) continue;
-      const [outcome] = await cluster.client
+      await cluster.client
         .admin()
         .alterConfigs([{ name, set: Object.fromEntries(changed) }], cluster.limits);
-      if (outcome!.error) throw outcome!.error;
       for (const [key, value] of changed.filter(([each]) => !Object.hasOwn(this.#configs, each)))
         warn(`${key} of ${name} is now ${value}, as in Kafka; --config keeps another value`);
     }
@@ -212,7 +212,9 @@ export class Copier {
 
   async #addPartitions(name: string, totalCount: number): Promise<void> {
     const { client, limits } = this.#deps.cluster;
-    const [outcome] = await client.admin().createPartitions([{ name, totalCount }], limits);
+    const [outcome] = await outcomesOf(
+      client.admin().createPartitions([{ name, totalCount }], limits),
+    );
     // Another run, or an earlier attempt, may have added them.
     if (outcome!.error && outcome!.error.code !== 'INVALID_PARTITIONS') throw outcome!.error;
   }

@@ -1,4 +1,5 @@
 import { BRIEFLY, orNothing } from '../client/admin/briefly.ts';
+import { outcomesOf } from '../client/admin/failed-items.ts';
 import type { Admin } from '../client/api/admin.ts';
 import type { QueueSettings } from '../client/api/admin-queues.ts';
 import type { CreatedTopic } from '../client/api/admin-topics.ts';
@@ -128,14 +129,14 @@ export async function sendTopicStep(
       return { created: await admin.createTopic(spec, call) };
     }
     case 'configure-topic':
-      succeeded(await admin.alterConfigs([{ name, set: step.set, unset: step.unset }], call));
+      await admin.alterConfigs([{ name, set: step.set, unset: step.unset }], call);
       return {};
     case 'add-partitions':
-      succeeded(await admin.createPartitions([{ name, totalCount: step.to }], call));
+      await admin.createPartitions([{ name, totalCount: step.to }], call);
       return {};
     case 'change-replicas': {
       const topics = [{ topic: name, replicationFactor: step.to }];
-      const moves = await admin.reassignPartitions({ topics }, call);
+      const moves = await outcomesOf(admin.reassignPartitions({ topics }, call));
       checkMoves(moves);
       return { moves };
     }

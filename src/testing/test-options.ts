@@ -95,8 +95,7 @@ export async function createResources(
   if (specs.length === 0 && apply === undefined) return;
   const client = await connect({ ...target, tracing: false });
   try {
-    for (const { error } of specs.length === 0 ? [] : await client.admin().createTopics(specs))
-      if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
+    if (specs.length > 0) await client.admin().createTopics(specs);
     if (apply === undefined) return;
     // Loading the YAML parser takes longer than the start of a broker.
     const { applyFile } = await import('./apply-file.ts');

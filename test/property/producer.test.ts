@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { outcomesOf } from '../../src/client/admin/failed-items.ts';
 import { Errors } from '../../src/model/errors.ts';
 import { clientWorld } from '../support/client-world.ts';
 import { effort } from '../support/effort.ts';
@@ -48,7 +49,11 @@ const stories = fc.record({
 async function play(story) {
   const { client, cluster, env, wire, run, pass } = await clientWorld({ nodes: 2 });
   await cluster.addTopic('t', PARTITIONS);
-  await run(client.admin().alterConfigs([{ name: 't', set: { 'deduplication.window.ms': '1h' } }]));
+  await run(
+    outcomesOf(
+      client.admin().alterConfigs([{ name: 't', set: { 'deduplication.window.ms': '1h' } }]),
+    ),
+  );
   await pass(100);
   const [produce, append] = [[...story.produceFaults], [...story.appendFaults]];
   wire.onProduce = () => produce.pop() ?? 'answer';

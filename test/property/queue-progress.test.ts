@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { outcomesOf } from '../../src/client/admin/failed-items.ts';
 import { RpcCode } from '../../src/rpc/transport.ts';
 import { withDistances } from '../support/distances.ts';
 import { effort } from '../support/effort.ts';
@@ -105,7 +106,7 @@ test.for([inStep, ...drawn].map((story) => [JSON.stringify(story), story]))(
     jobMs = Math.max(jobMs, 500);
     if (story.pauses) await run(admin.pauseQueue('q'));
     const moved = { topic: 't', partition: nodeId - 1, replicaIds: [(nodeId % 3) + 1] };
-    if (fault === 'move') await run(admin.reassignPartitions({ partitions: [moved] }));
+    if (fault === 'move') await run(outcomesOf(admin.reassignPartitions({ partitions: [moved] })));
     if (fault === 'restart') {
       await cluster.killNode(nodeId);
       await cluster.startNode(nodeId);

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { outcomesOf } from '../../src/client/admin/failed-items.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
@@ -26,7 +27,7 @@ test.each(SEEDS)('a recovery loses no evicted record: seed %i', async (seed) => 
     },
     async delete({ client, run }) {
       start = Math.min(end - 1, start + random.pick([3, 18, 30]));
-      await run(client.admin().deleteRecords([{ ...PLACE, beforeOffset: start }]));
+      await run(outcomesOf(client.admin().deleteRecords([{ ...PLACE, beforeOffset: start }])));
     },
     // A replica that cannot read a chunk evicts nothing, so the other one gets ahead.
     holdBack: ({ disturb }) =>

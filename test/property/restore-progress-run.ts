@@ -1,5 +1,6 @@
 import { expect } from 'vitest';
 import { inCluster, readProgress } from '../../src/backup/restore/progress.ts';
+import { outcomesOf } from '../../src/client/admin/failed-items.ts';
 import { topicByName } from '../../src/metadata/image.ts';
 import { decodeJobs } from '../../src/queue/job-chunks.ts';
 import type { SimulatedRandom } from '../simulation/env/simulated-random.ts';
@@ -115,7 +116,7 @@ export class RestoreProgressRun {
     await run(admin.createTopic({ name: 't', partitionCount: 1 }));
     for (const reader of this.#work.keys())
       if (reader !== 'group g') await this.#createQueue(reader.split(' ')[1]!);
-      else await run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
+      else await run(outcomesOf(admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }])));
     await run(admin.deleteTopic('t'));
     this.#steps.push('deploy again and delete');
   }
@@ -131,7 +132,7 @@ export class RestoreProgressRun {
     if (kind === 'group') {
       for (const [partition, some] of Map.groupBy(done, (each) => each.partition)) {
         const to = { offset: some.at(-1)!.offset + 1 };
-        await run(admin.resetGroupOffsets(name, [{ topic: 't', partition, to }]));
+        await run(outcomesOf(admin.resetGroupOffsets(name, [{ topic: 't', partition, to }])));
       }
     } else {
       await pass(BACKOFF_MS);

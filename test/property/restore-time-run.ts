@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../src/client/admin/failed-items.ts';
 import type { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { type BackupWorld, backupWorld, strings } from '../unit/backup/backup-world.ts';
 import { moment } from '../unit/backup/restore/readers.ts';
@@ -155,7 +156,7 @@ export class RestoreTimeRun {
   async #switchCompaction(): Promise<void> {
     this.#isCompacted = !this.#isCompacted;
     const set = { 'cleanup.policy': this.#isCompacted ? 'compact,delete' : 'delete' };
-    await this.world.run(this.world.admin.alterConfigs([{ name: 't', set }]));
+    await this.world.run(outcomesOf(this.world.admin.alterConfigs([{ name: 't', set }])));
     this.steps.push(`compaction ${this.#isCompacted ? 'on' : 'off'}`);
   }
 

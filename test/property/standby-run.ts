@@ -1,5 +1,6 @@
 import { expect } from 'vitest';
 import { continueSeries } from '../../src/backup/create.ts';
+import { outcomesOf } from '../../src/client/admin/failed-items.ts';
 import { deletedTopics } from '../../src/metadata/image.ts';
 import type { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { anotherClient } from '../support/client-world.ts';
@@ -147,11 +148,11 @@ export class StandbyRun {
             delayMs: 3_600_000,
           }),
         ),
-      commit: () => run(admin.resetGroupOffsets(key, [{ topic: name, to: 'latest' }])),
+      commit: () => run(outcomesOf(admin.resetGroupOffsets(key, [{ topic: name, to: 'latest' }]))),
       grow: () => cluster.growTopic(name, partitions.length + 1),
       configure: () => {
         const change = random.pick([{ set: { 'retention.ms': -1 } }, { unset: ['retention.ms'] }]);
-        return run(admin.alterConfigs([{ name, ...change }]));
+        return run(outcomesOf(admin.alterConfigs([{ name, ...change }])));
       },
       'delete records': () =>
         cluster.deleteRecords(
@@ -159,7 +160,8 @@ export class StandbyRun {
           0,
           random.below(original.log(name, partitions[0]!.leader!).logEndOffset + 1),
         ),
-      'delete topics': () => run(admin.deleteTopics(NAMES.filter(() => random.chance(0.6)))),
+      'delete topics': () =>
+        run(outcomesOf(admin.deleteTopics(NAMES.filter(() => random.chance(0.6))))),
       ...(free.length > 0 && { create: () => cluster.addTopic(random.pick(free)) }),
       ...(free.length * deleted.length > 0 && {
         undelete: () =>

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { outcomesOf } from '../../src/client/admin/failed-items.ts';
 import { VarveError } from '../../src/client/errors.ts';
 import { deletionImpacts } from '../../src/operations/assess-impact.ts';
 import { anotherClient } from '../support/client-world.ts';
@@ -135,12 +136,14 @@ async function play(isQueue: boolean, sequence: [string, number][]): Promise<voi
     const { partitions } = await admin.describeGroup('g');
     const topics = current().filter((name) => partitions.some(({ topic }) => topic === name));
     const { length } = world.logged();
-    await admin.resetGroupOffsets(
-      'g',
-      topics.map((topic) => ({ topic, to: 'earliest' })),
+    await outcomesOf(
+      admin.resetGroupOffsets(
+        'g',
+        topics.map((topic) => ({ topic, to: 'earliest' })),
+      ),
     );
     for (const text of world.logged().slice(length))
-      await admin.deleteGroupOffsets('g', [text.split('--topic ')[1]]);
+      await outcomesOf(admin.deleteGroupOffsets('g', [text.split('--topic ')[1]]));
     return topics;
   }
   async function backUp() {

@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../client/admin/failed-items.ts';
 import { VarveError } from '../../client/errors.ts';
 import { forEachLimited } from '../../env/concurrency.ts';
 import { nameList } from '../../model/name-list.ts';
@@ -17,8 +18,8 @@ export async function validate(cluster: Cluster, plan: Plan): Promise<void> {
     if (changedConfigs?.length === 0) return;
     const [outcome] =
       changedConfigs === undefined
-        ? await admin.createTopics([spec], call)
-        : await admin.alterConfigs([changesOf(topic)], call);
+        ? await outcomesOf(admin.createTopics([spec], call))
+        : await outcomesOf(admin.alterConfigs([changesOf(topic)], call));
     if (outcome!.error !== undefined) unlessDenied(outcome!.error);
   });
   const { [ACCESS_MODE]: _, ...set } = plan.settings;

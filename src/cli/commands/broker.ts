@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { outcomesOf } from '../../client/admin/failed-items.ts';
 import { type ListedPartition, listPartitions } from '../../client/admin/partitions.ts';
 import { observer, STALE, stateOf } from '../../client/health/observed.ts';
 import { unfinishedUpgrade } from '../../model/features.ts';
@@ -98,11 +99,14 @@ export function addBroker(program: Command, context: CommandContext): void {
       const drained = { drainedIds };
       const brokers = `broker ${drainedIds.join(', ')}`;
       // Validated first: if one partition has nowhere to go, none is moved.
-      const planned = await admin.reassignPartitions(drained, { signal, validateOnly: true });
+      const planned = await outcomesOf(
+        admin.reassignPartitions(drained, { signal, validateOnly: true }),
+      );
       throwIfAnyFailed(planned, errors);
       const impacts = await drainImpacts(askingOf(admin, context), planned, drainedIds);
       const warned = await warnOfImpact(impacts, options, context);
-      if (!dryRun) throwIfAnyFailed(await admin.reassignPartitions(drained, { signal }), errors);
+      if (!dryRun)
+        throwIfAnyFailed(await outcomesOf(admin.reassignPartitions(drained, { signal })), errors);
       const isWaited = wait && !dryRun;
       const isOnThem = ({ replicaIds }: ListedPartition): boolean =>
         replicaIds.some((id) => drainedIds.includes(id));

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { outcomesOf } from '../../client/admin/failed-items.ts';
 import { partitionName } from '../../model/ids.ts';
 import { printable } from '../../model/printable.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
@@ -57,7 +58,7 @@ export function addGroup(program: Command, context: CommandContext): void {
     );
   addAdminOptions(forget).action((groupId, options) =>
     withAdmin(context, options, async (admin, call) => {
-      const outcomes = await admin.deleteGroupOffsets(groupId, options.topic, call);
+      const outcomes = await outcomesOf(admin.deleteGroupOffsets(groupId, options.topic, call));
       if (outcomes.length === 0) {
         const topics = options.topic.map(({ topic }) => topic).join(', ');
         const message = `group ${JSON.stringify(groupId)} has no offsets of ${topics}`;

@@ -142,7 +142,14 @@ export class GroupAdmin {
     choices: readonly TopicChoice[],
     options: CallOptions,
   ): Promise<Outcome<TopicPartition>[]> {
-    const parsed = choices.map(parseTopicChoice);
+    // The partitions of `describeGroup` may be passed as they are.
+    const parsed = choices.map((one) =>
+      parseTopicChoice(
+        typeof one === 'object' && 'lag' in one
+          ? { topic: one.topic, partition: one.partition! }
+          : one,
+      ),
+    );
     const { offsets } = await this.#describe(groupId, options);
     const places = parsed.flatMap(([topic, chosen]): TopicPartition[] => {
       const known = offsets.filter((each) => each.topic === topic).map((each) => each.partition);

@@ -8,7 +8,10 @@ export interface CallOptions {
   readonly timeoutMs?: number;
 }
 
-/** The result of one item of a list. If `error` is set, the other fields have no meaning. */
+/**
+ * The result of one item of a list. If `error` is set, the other fields have no meaning. A call that
+ * changes the items rejects if one has failed, and its error has these results as `outcomes`.
+ */
 export type Outcome<T> = T & { readonly error: VarveError | undefined };
 
 /** An option of the calls that can be tried without effect. */

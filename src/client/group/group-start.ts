@@ -1,6 +1,7 @@
 import { types } from 'node:util';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
+import { outcomesOf } from '../admin/failed-items.ts';
 import type { Admin } from '../api/admin.ts';
 import type { StartPosition } from '../api/consumer.ts';
 import { hasPartition, isUnknownTopic, type TopicMetadata } from '../cluster/cluster-metadata.ts';
@@ -162,9 +163,10 @@ export class GroupStart {
       to: { offset: ends[at]! },
     }));
     // The reset fails if the group has members. This member then stores its own partitions' ends.
-    await this.#deps.admin
-      .resetGroupOffsets(this.#settings.session.group, resets, this.#limits)
-      .catch(unless('NON_EMPTY_GROUP'));
+    const { group } = this.#settings.session;
+    await outcomesOf(this.#deps.admin.resetGroupOffsets(group, resets, this.#limits)).catch(
+      unless('NON_EMPTY_GROUP'),
+    );
   }
 
   async #hasOffsets(): Promise<boolean> {

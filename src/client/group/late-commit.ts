@@ -1,3 +1,4 @@
+import { outcomesOf } from '../admin/failed-items.ts';
 import { VarveError } from '../errors.ts';
 import type { GroupCommits } from './group-commits.ts';
 import { toStored } from './group-offset.ts';
@@ -75,7 +76,7 @@ export class LateCommits {
     const isUntouched = [held.stored?.offset, offset].includes(known?.offset ?? -1);
     if (topicId !== held.topicId || members.length > 0 || !isUntouched) return false;
     const resets = [{ topic, partition, to: { offset } }];
-    const [outcome] = await admin.resetGroupOffsets(this.#group, resets, options);
+    const [outcome] = await outcomesOf(admin.resetGroupOffsets(this.#group, resets, options));
     // Retention has passed the offset, and the group goes on at the oldest record anyway.
     if (outcome!.error?.code === 'OFFSET_OUT_OF_RANGE') return true;
     if (outcome!.error !== undefined) throw outcome!.error;

@@ -1,6 +1,7 @@
 import type { Timer, Timers } from '../../env/ports.ts';
 import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
 import { BRIEFLY } from '../admin/briefly.ts';
+import { outcomesOf } from '../admin/failed-items.ts';
 import type { Admin } from '../api/admin.ts';
 import type { Checkpoint } from '../api/replay.ts';
 import { VarveError } from '../errors.ts';
@@ -90,5 +91,5 @@ export async function reportUnread(
     .filter((topic) => !described?.partitions.some((each) => each.topic === topic))
     .map((topic) => ({ topic, to: 'earliest' as const }));
   if (resets.length === 0 || described?.members.length) return;
-  await admin.resetGroupOffsets(group, resets, call);
+  await outcomesOf(admin.resetGroupOffsets(group, resets, call));
 }

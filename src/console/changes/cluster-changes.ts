@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { outcomesOf } from '../../client/admin/failed-items.ts';
 import type { Admin } from '../../client/api/admin.ts';
 import type { ReassignmentRequest } from '../../client/api/admin-replicas.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
@@ -123,10 +124,10 @@ export async function planMoves(
   request: ReassignmentRequest,
   summary: string,
 ): Promise<Plan> {
-  const moves = succeeded(await admin.reassignPartitions(request, DRY_RUN));
+  const moves = succeeded(await outcomesOf(admin.reassignPartitions(request, DRY_RUN)));
   const impacts = await drainImpacts(asking, moves, request.drainedIds ?? []);
   return planOfMoves(summary, moves, impacts, async () =>
-    succeeded(await admin.reassignPartitions(request)),
+    succeeded(await outcomesOf(admin.reassignPartitions(request))),
   );
 }
 

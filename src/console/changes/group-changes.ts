@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { outcomesOf } from '../../client/admin/failed-items.ts';
 import { groupResetWarnings } from '../../client/admin/reset-warnings.ts';
 import type { Admin } from '../../client/api/admin.ts';
 import { partitionName } from '../../model/ids.ts';
@@ -23,7 +24,7 @@ export const groupChanges: Readonly<Record<GroupChange, Change>> = {
         to,
         ...(partition === undefined ? {} : { partition }),
       }));
-      const planned = succeeded(await admin.resetGroupOffsets(group, resets, DRY_RUN));
+      const planned = succeeded(await outcomesOf(admin.resetGroupOffsets(group, resets, DRY_RUN)));
       const rows = planned.map(({ offset, previousOffset: now, ...place }) => [
         partitionName(place),
         ...(now < 0 ? ['none', offset, 'starts here'] : [now, offset, effectOf(offset - now)]),
@@ -41,7 +42,7 @@ export const groupChanges: Readonly<Record<GroupChange, Change>> = {
             partition,
             to: { offset },
           }));
-          succeeded(await admin.resetGroupOffsets(group, shown));
+          succeeded(await outcomesOf(admin.resetGroupOffsets(group, shown)));
           return `Reset the offsets of ${group}.`;
         },
       };
@@ -61,7 +62,7 @@ export const groupChanges: Readonly<Record<GroupChange, Change>> = {
       typed: topic,
       async apply() {
         const places = committed.map(({ partition }) => ({ topic, partition }));
-        succeeded(await admin.deleteGroupOffsets(group, places));
+        succeeded(await outcomesOf(admin.deleteGroupOffsets(group, places)));
         return `Deleted the offsets of ${topic}.`;
       },
     };

@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 import { describesAll } from '../../client/admin/describes-all.ts';
+import { outcomesOf } from '../../client/admin/failed-items.ts';
 import { counted, sizeText } from '../../model/quantities.ts';
 import { BALANCING_ENDED, endBalancing } from '../../operations/automatic-repair.ts';
 import {
@@ -39,7 +40,7 @@ export const rebalanceChanges: Readonly<Record<RebalanceChange, Change>> = {
       details: [['Partition', 'From', 'To', 'Copies'], ...moveRows(plan, MOVES_SHOWN, ', ')],
       async apply() {
         if (limit !== undefined) await admin.alterBrokerConfigs(limit);
-        const begun = succeeded(await admin.rebalance(plan));
+        const begun = succeeded(await outcomesOf(admin.rebalance(plan)));
         return `Began to move ${counted(begun.length, 'partition')}.`;
       },
     };
@@ -52,7 +53,7 @@ export const rebalanceChanges: Readonly<Record<RebalanceChange, Change>> = {
         'Takes back all unfinished moves, whoever has begun them, and ends automatic balancing. Finished moves stay.',
       apply: async () => {
         const note = (await endBalancing(admin)) ? ` ${BALANCING_ENDED}.` : '';
-        return `Cancelled ${counted(succeeded(await admin.cancelMoves()).length, 'move')}.${note}`;
+        return `Cancelled ${counted(succeeded(await outcomesOf(admin.cancelMoves())).length, 'move')}.${note}`;
       },
     };
   }),

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import { type Client, connect } from '../../../src/client/main.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
 import { launchBrowser } from './browser.ts';
@@ -174,7 +175,9 @@ export async function createQueue(
 /** Gives a group offsets at the start of a topic. */
 export const createGroup = (client: Client, group: string, topic: string): Promise<void> =>
   until('all leaders know the topic', async () => {
-    const outcomes = await client.admin().resetGroupOffsets(group, [{ topic, to: 'earliest' }]);
+    const outcomes = await outcomesOf(
+      client.admin().resetGroupOffsets(group, [{ topic, to: 'earliest' }]),
+    );
     return outcomes.every(({ error }) => error === undefined);
   });
 

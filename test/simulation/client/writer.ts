@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { partitionName } from '../../../src/model/ids.ts';
@@ -103,7 +104,7 @@ export class Writer {
     const end = history.written.findLast((record) => record.name === name)?.offset ?? 0;
     history.deletions.push({ name, offset: 0, end, at: history.tick() });
     await this.process.answered(() =>
-      this.client.admin().deleteRecords([{ ...place, beforeOffset: end }]),
+      outcomesOf(this.client.admin().deleteRecords([{ ...place, beforeOffset: end }])),
     );
   }
 

@@ -1,4 +1,5 @@
 import { orNothing } from '../../../src/client/admin/briefly.ts';
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import { openClient } from '../../../src/client/client.ts';
 import type { Client, HealthProblem } from '../../../src/client/main.ts';
 import { delay } from '../../../src/env/abortable.ts';
@@ -110,7 +111,7 @@ export class HealthChecks {
     await cluster.pass(STEP_MS);
     // A damaged single copy cannot heal.
     await cluster.run(
-      client.admin().deleteTopics([SINGLE], { purge: true, timeoutMs: DAMPING_MS }),
+      outcomesOf(client.admin().deleteTopics([SINGLE], { purge: true, timeoutMs: DAMPING_MS })),
     );
     await this.expectNoProblem();
   }

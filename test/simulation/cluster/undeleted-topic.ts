@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { emptyImage, type MetadataImage, topicByName } from '../../../src/metadata/image.ts';
@@ -234,7 +235,9 @@ async function commit(
   metadata: string,
 ): Promise<boolean> {
   const resets = [{ topic, partition: 0, to: 'earliest', metadata } as const];
-  const outcomes = await client.admin().resetGroupOffsets(group, resets, BRIEF).catch(passOver);
+  const outcomes = await outcomesOf(client.admin().resetGroupOffsets(group, resets, BRIEF)).catch(
+    passOver,
+  );
   return outcomes !== undefined && outcomes[0]!.error === undefined;
 }
 

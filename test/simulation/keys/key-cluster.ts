@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { openClient } from '../../../src/client/client.ts';
 import type { KeyRead } from '../../../src/rpc/generated/varve/v1/key.ts';
@@ -70,7 +71,9 @@ export class KeyCluster {
     const admin = this.client.admin();
     const replicaIds = [id, ...this.#replicaIds.filter((other) => other !== id)];
     for (let tries = 0; tries < 50; tries++) {
-      await cluster.run(admin.reassignPartitions({ partitions: [{ ...place, replicaIds }] }));
+      await cluster.run(
+        outcomesOf(admin.reassignPartitions({ partitions: [{ ...place, replicaIds }] })),
+      );
       await cluster.run(admin.electLeaders([place]));
       await cluster.pass(300);
       if ((await cluster.leaders(id, place.topic))[0] === id) return;

@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import type { TableView } from '../../../src/client/api/table.ts';
 import { VarveError } from '../../../src/client/errors.ts';
@@ -264,7 +265,7 @@ export class KeyLoad implements ClusterLoad {
         this.#busy.add(name);
         for (; unread.size > 0; await sleep(scene, 2)) {
           const moves = { partitions: [{ ...place, replicaIds }] };
-          await answered(scene, (options) => admin.reassignPartitions(moves, options));
+          await answered(scene, (options) => outcomesOf(admin.reassignPartitions(moves, options)));
           await answered(scene, (options) => admin.electLeaders([place], options));
           for (const key of unread) {
             const read = keyRead(topic, key);

@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import { isMoving } from '../../../src/client/admin/partitions.ts';
 import type { Admin } from '../../../src/client/api/admin.ts';
 import { VarveError } from '../../../src/client/errors.ts';
@@ -58,9 +59,10 @@ export class Rebalancer {
     else {
       // The checker of the risky topic knows its disks.
       const moves = (await admin.planRebalance(CALL)).moves.filter(({ topic }) => topic !== RISKY);
-      this.#count('moves of a plan', await admin.rebalance({ moves }, CALL));
+      this.#count('moves of a plan', await outcomesOf(admin.rebalance({ moves }, CALL)));
     }
-    if (random.chance(0.3)) this.#count('moves cancelled', await admin.cancelMoves(CALL));
+    if (random.chance(0.3))
+      this.#count('moves cancelled', await outcomesOf(admin.cancelMoves(CALL)));
   }
 
   async #scatter(admin: Admin): Promise<void> {
@@ -76,7 +78,7 @@ export class Rebalancer {
       );
       return { topic, partition, replicaIds };
     });
-    this.#count('moves by hand', await admin.reassignPartitions({ partitions }, CALL));
+    this.#count('moves by hand', await outcomesOf(admin.reassignPartitions({ partitions }, CALL)));
   }
 
   #count(name: keyof Rebalancer['counts'], outcomes: readonly { error: unknown }[]): void {

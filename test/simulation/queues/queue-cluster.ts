@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Admin } from '../../../src/client/api/admin.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import type { Job } from '../../../src/client/api/queue.ts';
@@ -66,7 +67,9 @@ export class QueueCluster {
     const { cluster, admin } = this;
     const place = { topic, partition: 0 };
     for (let tries = 0; tries < 50; tries++) {
-      await cluster.run(admin.reassignPartitions({ partitions: [{ ...place, replicaIds }] }));
+      await cluster.run(
+        outcomesOf(admin.reassignPartitions({ partitions: [{ ...place, replicaIds }] })),
+      );
       await cluster.run(admin.electLeaders([place]));
       await cluster.pass(300);
       const [now] = (await cluster.run(admin.describeTopic(topic))).partitions;

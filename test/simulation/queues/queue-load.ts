@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { CallOptions } from '../../../src/client/api/calls.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { headerText } from '../../../src/client/consumer/record-headers.ts';
@@ -197,7 +198,7 @@ export class QueueLoad implements ClusterLoad {
     const admin = this.#client!.admin();
     const set = { 'max.compaction.lag.ms': '3000', 'min.cleanable.dirty.ratio': '0' };
     const alter = (options: CallOptions) =>
-      admin.alterConfigs([{ name: QUEUE_STATE_TOPIC, set }], options);
+      outcomesOf(admin.alterConfigs([{ name: QUEUE_STATE_TOPIC, set }], options));
     while ((await answered(this.#scene, alter))[0]!.error !== undefined)
       await sleep(this.#scene, 20);
   }

@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Admin } from '../../../src/client/api/admin.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import type { HealthProblem } from '../../../src/client/main.ts';
@@ -117,7 +118,7 @@ async function carryOut(admin: Admin, [noun, verb, ...words]: readonly string[])
     case 'broker replace':
       return await admin.replaceBroker(ids[0]!, CALL);
     case 'broker drain':
-      return check(await admin.reassignPartitions({ drainedIds: ids }, CALL));
+      return check(await outcomesOf(admin.reassignPartitions({ drainedIds: ids }, CALL)));
     case 'broker remove':
       return await admin.unregisterBroker(ids[0]!, CALL);
     case 'quorum add-voter':
@@ -128,8 +129,8 @@ async function carryOut(admin: Admin, [noun, verb, ...words]: readonly string[])
       return await admin.recreatePartition({ topic: words[0]!, partition: ids[1]! }, CALL);
     case 'cluster rebalance':
       return words.includes('--cancel')
-        ? check(await admin.cancelMoves(CALL))
-        : check(await admin.rebalance(await admin.planRebalance(CALL), CALL));
+        ? check(await outcomesOf(admin.cancelMoves(CALL)))
+        : check(await outcomesOf(admin.rebalance(await admin.planRebalance(CALL), CALL)));
     default:
       throw new Error(`health advises the unknown command "varve ${noun} ${verb}"`);
   }

@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { partitionForKey } from '../../../src/client/producer/partitioner.ts';
@@ -237,7 +238,9 @@ export class ScheduleLoad implements ClusterLoad {
   async #compactSoon(): Promise<void> {
     const changes = [{ name: SCHEDULED_TOPIC, set: COMPACT_SOON }];
     while (this.acknowledged === 0) await this.#pause(200);
-    await answered(this.#scene, (options) => this.#client.admin().alterConfigs(changes, options));
+    await answered(this.#scene, (options) =>
+      outcomesOf(this.#client.admin().alterConfigs(changes, options)),
+    );
   }
 
   #pause(ms: number): Promise<void> {

@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import { topicByName } from '../../../src/metadata/image.ts';
 import { answered } from '../actors/scene.ts';
 import { passing } from '../whole/company.ts';
@@ -45,7 +46,9 @@ export async function move(
   const place = { topic, partition: 0 };
   const admin = client.admin();
   const mayFail = passing('OUTCOME_UNKNOWN');
-  await admin.reassignPartitions({ partitions: [{ ...place, replicaIds }] }, CALL).catch(mayFail);
+  await outcomesOf(
+    admin.reassignPartitions({ partitions: [{ ...place, replicaIds }] }, CALL),
+  ).catch(mayFail);
   await admin.electLeaders([place], CALL).catch(mayFail);
 }
 
@@ -60,7 +63,9 @@ export function operate(stage: Stage): Promise<void> {
       ledger.deletedBefore = Math.max(ledger.deletedBefore, beforeOffset);
       stage.count('deletions of records');
       const deletion = { topic: ORDERS, partition: 0, beforeOffset };
-      await client.admin().deleteRecords([deletion], CALL).catch(passing('OUTCOME_UNKNOWN'));
+      await outcomesOf(client.admin().deleteRecords([deletion], CALL)).catch(
+        passing('OUTCOME_UNKNOWN'),
+      );
     } else if (!world.isHealed) {
       const free = [...world.ids];
       const replicaIds = [1, 2, 3].map(() => free.splice(random.below(free.length), 1)[0]!);

@@ -1,4 +1,5 @@
 import { expect, onTestFinished } from 'vitest';
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import { nodeCaller } from '../../../src/model/caller.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { SWEPT_MS, TIER_SETTINGS, tierWorld } from '../../support/tier-world.ts';
@@ -42,7 +43,7 @@ export async function tierCluster(configs = {}, isWatched = true) {
     const place = { topic, partition: 0 };
     const replicaIds = [id, ...ids.filter((other) => other !== id)];
     for (let tries = 0; tries < 50; tries++) {
-      await run(admin.reassignPartitions({ partitions: [{ ...place, replicaIds }] }));
+      await run(outcomesOf(admin.reassignPartitions({ partitions: [{ ...place, replicaIds }] })));
       await run(admin.electLeaders([place]));
       await pass(300);
       if (replica(id, topic)?.isLed) return;

@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { CallOptions } from '../../../src/client/api/calls.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
@@ -158,7 +159,7 @@ export class TransactionLoad implements ClusterLoad {
     );
     for (const name of [GROUPS_TOPIC, TRANSACTIONS_TOPIC]) {
       const alter = (options: CallOptions) =>
-        admin.alterConfigs([{ name, set: CLEANING }], options);
+        outcomesOf(admin.alterConfigs([{ name, set: CLEANING }], options));
       while ((await answered(this.#scene, alter))[0]!.error !== undefined)
         await sleep(this.#scene, 5);
     }

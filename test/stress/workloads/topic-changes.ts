@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import { type Client, VarveError } from '../../../src/client/main.ts';
 import { repeat, valuesOf, type Workload } from './workload.ts';
 
@@ -34,7 +35,7 @@ async function staysWhole(client: Client, topic: string, number: number): Promis
   await using producer = client.producer({ value: 'json' });
   await producer.sendBatch(VALUES.map((value) => ({ topic, value })));
   const replicaIds = [1 + (number % 3), 1 + ((number + 1) % 3)];
-  await admin.reassignPartitions({ partitions: [{ topic, partition: 0, replicaIds }] });
+  await outcomesOf(admin.reassignPartitions({ partitions: [{ topic, partition: 0, replicaIds }] }));
   await admin.deleteTopic(topic);
   await admin.undeleteTopic(topic);
   return (await Array.fromAsync(valuesOf(client, topic))).join() === VALUES.join();

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import type { Grant } from '../../../src/model/grants.ts';
 import { MemoryDatabase } from '../../support/memory-database.ts';
@@ -223,7 +224,7 @@ test('a refused commit names the right', async () => {
   const world = await open();
   const client = await world.user('ann', { group: 'g' }, { operation: 'Describe', topic: 't' });
   const [reset] = await world.run(
-    client.admin().resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]),
+    outcomesOf(client.admin().resetGroupOffsets('g', [{ topic: 't', to: 'latest' }])),
   );
   expect(reset!.error!.message).toMatch(/varve acl grant ann --consumer t$/);
 });

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import { clientWorld } from '../../support/client-world.ts';
 
 /** Each node has memory for 599 replicas. */
@@ -14,7 +15,7 @@ test('topics and partitions that would not fit are refused, until others are pur
   await run(create('a', 500));
   expect((await failure(create('b', 100))).message).toMatch(/600 replicas .* memory for 599/);
   await run(create('b', 99));
-  const [grown] = await run(admin.createPartitions([{ name: 'b', totalCount: 100 }]));
+  const [grown] = await run(outcomesOf(admin.createPartitions([{ name: 'b', totalCount: 100 }])));
   expect(grown.error.code).toBe('POLICY_VIOLATION');
   await run(admin.resetGroupOffsets('g', [{ topic: 'b', to: 'earliest' }]));
   await run(admin.deleteTopics(['a'], { purge: true }));
@@ -24,7 +25,7 @@ test('topics and partitions that would not fit are refused, until others are pur
 test('the topics of one request count together', async () => {
   const { run, admin } = await smallNodes();
   const topics = ['a', 'b', 'c'].map((name) => ({ name, partitionCount: name < 'c' ? 300 : 9 }));
-  const created = await run(admin.createTopics(topics));
+  const created = await run(outcomesOf(admin.createTopics(topics)));
   expect(created.map(({ error }) => error?.code)).toEqual([
     undefined,
     'POLICY_VIOLATION',
@@ -36,7 +37,7 @@ test('queues get no more partitions than fit, by whichever call', async () => {
   const { run, failure, admin, create } = await smallNodes();
   await run(Promise.all([create('a', 1), create('wide', 50)]));
   for (let n = 0; n < 68; n++) await run(admin.createQueue(`q${n}`, { topics: ['a'] }));
-  const [grown] = await run(admin.createPartitions([{ name: 'a', totalCount: 20 }]));
+  const [grown] = await run(outcomesOf(admin.createPartitions([{ name: 'a', totalCount: 20 }])));
   const errors = [
     grown.error,
     await failure(admin.alterQueue('q0', { addTopics: ['wide'] })),

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import { queueWorld, upTo } from '../../support/queue-world.ts';
 
 const MIB = 1024 ** 2;
@@ -94,7 +95,8 @@ test.for(Object.keys(KINDS))('%s that never fit can be given up', async (kind) =
   const { topic, fill } = KINDS[kind];
   const { restartWith, stopped, run, admin, pass } = await storedWorld(fill);
   const giveUp = async () =>
-    (await run(admin.deleteRecords([{ topic, partition: 0, beforeOffset: -1 }])))[0].error?.code;
+    (await run(outcomesOf(admin.deleteRecords([{ topic, partition: 0, beforeOffset: -1 }]))))[0]
+      .error?.code;
   await restartWith(MIB);
   expect(await giveUp()).toBeUndefined();
   await pass(31_000);

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import { emptyImage, imageRecords, replayAll } from '../../../src/metadata/image.ts';
 import {
   decodeMetadataRecord,
@@ -85,7 +86,7 @@ test('a topic that exists can be tiered, and turning that off deletes only what 
   const configs = { 'remote.storage.enable': 'false', 'local.retention.bytes': '40000' };
   const { fill, admin, run, pass, bucket, replay } = await tierWorld({ nodes: 3, configs });
   const alter = async (set) =>
-    (await run(admin.alterConfigs([{ name: 't', set }])))[0].error?.message;
+    (await run(outcomesOf(admin.alterConfigs([{ name: 't', set }]))))[0].error?.message;
   await fill(100);
   expect(bucket.names()).toEqual([]);
   await alter({ 'remote.storage.enable': true });
@@ -134,9 +135,9 @@ test('a tiered topic takes no dead letters, and a store that has evicted stays t
   );
   await fill(20, () => ({ key: 'k' }));
   const set = { 'remote.storage.enable': false, 'remote.log.delete.on.disable': true };
-  expect((await run(admin.alterConfigs([{ name: 't', set }])))[0].error.message).toMatch(
-    'a part of a history',
-  );
+  expect(
+    (await run(outcomesOf(admin.alterConfigs([{ name: 't', set }]))))[0].error.message,
+  ).toMatch('a part of a history');
 });
 
 test('a start without the checkpoints does not take the evicted records for deleted', async () => {

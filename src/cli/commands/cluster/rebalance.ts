@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { describesAll } from '../../../client/admin/describes-all.ts';
+import { outcomesOf } from '../../../client/admin/failed-items.ts';
 import {
   isMovingOnRequest,
   type ListedPartition,
@@ -70,7 +71,7 @@ export function addRebalance(noun: Command, context: CommandContext): void {
       if (isToMove) await pauseForCtrlC(options, context);
       if (!dryRun) await setRate(false);
       if (isToMove) {
-        throwIfAnyFailed(await admin.rebalance(plan, { signal }), errors);
+        throwIfAnyFailed(await outcomesOf(admin.rebalance(plan, { signal })), errors);
         if (wait) await follow(admin, plan.moves, context);
       }
       // Otherwise the controller does this at its next check.
@@ -132,7 +133,7 @@ function planText(plan: RebalancePlan): string {
 
 async function cancel(admin: Admin, { errors, signal }: CommandContext): Promise<CommandResult> {
   if (await endBalancing(admin, { signal })) errors.tell(`note: ${BALANCING_ENDED}\n`);
-  const cancelled = await admin.cancelMoves({ signal });
+  const cancelled = await outcomesOf(admin.cancelMoves({ signal }));
   throwIfAnyFailed(cancelled, errors);
   return {
     json: { cancelled: cancelled.map(({ topic, partition }) => ({ topic, partition })) },

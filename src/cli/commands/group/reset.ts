@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import { outcomesOf } from '../../../client/admin/failed-items.ts';
 import type { Admin, OffsetReset } from '../../../client/main.ts';
 import { printable } from '../../../model/printable.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
@@ -55,10 +56,12 @@ export function addReset(noun: Command, context: CommandContext): void {
     }
     await withAdmin(context, options, async (admin, { signal }) => {
       const resets = stored ?? (await chosen(admin, groupId, options.topic, options.to!, context));
-      const outcomes = await admin.resetGroupOffsets(groupId, resets, {
-        signal,
-        validateOnly: dryRun,
-      });
+      const outcomes = await outcomesOf(
+        admin.resetGroupOffsets(groupId, resets, {
+          signal,
+          validateOnly: dryRun,
+        }),
+      );
       const done = successes(outcomes).map(({ topic, partition, offset, previousOffset }) => ({
         topic,
         partition,

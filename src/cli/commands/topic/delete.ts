@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { outcomesOf } from '../../../client/admin/failed-items.ts';
 import { errorText } from '../../../client/error-text.ts';
 import { VarveError } from '../../../client/errors.ts';
 import { GROUPS_TOPIC, SCHEDULED_TOPIC, TRANSACTIONS_TOPIC } from '../../../metadata/image.ts';
@@ -36,7 +37,7 @@ export function addDeletion(noun: Command, context: CommandContext): void {
       const { purge = false } = options;
       const impacts = await deletionImpacts(askingOf(client.admin(), context), names, purge);
       const warned = await warnOfImpact(impacts, options, context);
-      const topics = await client.admin().deleteTopics(names, { signal, purge });
+      const topics = await outcomesOf(client.admin().deleteTopics(names, { signal, purge }));
       const deleted = successes(topics);
       const shown = [
         ...new Set(deleted.flatMap(({ name, snapshots }) => [name, snapshots ?? name])),

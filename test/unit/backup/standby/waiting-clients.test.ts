@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
+import { outcomesOf } from '../../../../src/client/admin/failed-items.ts';
 import { nodeCaller } from '../../../../src/model/caller.ts';
 import { scheduleMethod } from '../../../../src/rpc/api/schedule-service.ts';
 import { adminMethods, groupMethods } from '../../../../src/rpc/api/services.ts';
@@ -194,7 +195,9 @@ test('a standby refuses to alter a topic, except for the settings of its replica
   const { admin, run } = standby;
   const [grown] = await run(admin.createPartitions([{ name: 't', totalCount: 3 }]));
   const [kept] = await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': -1 } }]));
-  const [own] = await run(admin.alterConfigs([{ name: 't', set: { 'min.insync.replicas': 1 } }]));
+  const [own] = await run(
+    outcomesOf(admin.alterConfigs([{ name: 't', set: { 'min.insync.replicas': 1 } }])),
+  );
   await promote();
   for (const outcome of [grown, kept]) expect(outcome!.error?.message).toMatch(/is a standby/);
   expect(own!.error).toBeUndefined();

@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { outcomesOf } from '../../../../src/client/admin/failed-items.ts';
 import { StateAccount } from '../../../../src/model/state-account.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 
@@ -117,7 +118,9 @@ test('groups that exist stop growing on a full node, the small ones last', async
   await run(admin.createTopic({ name: 'wide', partitionCount: 256 }));
   await run(admin.createTopic({ name: 'new', partitionCount: 1 }));
   const commit = (group, topic, metadata = '') =>
-    admin.resetGroupOffsets(group, [{ topic, to: 'earliest', metadata }], { timeoutMs: 2_000 });
+    outcomesOf(
+      admin.resetGroupOffsets(group, [{ topic, to: 'earliest', metadata }], { timeoutMs: 2_000 }),
+    );
   const errorOf = async (...offset) => (await run(commit(...offset)))[0].error;
   await errorOf('large', 'wide');
   for (const group of ['small', 'tiny']) await errorOf(group, 't');

@@ -4,6 +4,7 @@ import { Cluster } from '../../../../src/backup/cluster.ts';
 import { createBackup } from '../../../../src/backup/create.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
 import { Transfer } from '../../../../src/backup/transfer.ts';
+import { outcomesOf } from '../../../../src/client/admin/failed-items.ts';
 import { warningLogger } from '../../../../src/client/warnings.ts';
 import { anotherClient, type ClusterOptions, clientWorld } from '../../../support/client-world.ts';
 import { securedWorld } from '../../../support/secured-world.ts';
@@ -68,7 +69,7 @@ describe('the snapshots of a store', () => {
       };
       expect(await each((name) => admin.deleteTopic(name))).toEqual([[], BOTH]);
       expect(await each((name) => admin.undeleteTopic(name))).toEqual([BOTH, []]);
-      expect((await run(admin.deleteTopics(names))).map(({ error }) => error)).toEqual([
+      expect((await run(outcomesOf(admin.deleteTopics(names)))).map(({ error }) => error)).toEqual([
         undefined,
         undefined,
       ]);
@@ -198,7 +199,7 @@ describe('deletion.protection', () => {
     await expect(run(admin.deleteQueue('q'))).rejects.toThrow('deletion.protection');
     expect(await w.live()).toEqual(expect.arrayContaining(names));
     const all = ['t', 'dead'].map((topic) => ({ topic, partition: 0, beforeOffset: -1 }));
-    const codes = (await run(admin.deleteRecords(all))).map(({ error }) => error?.code);
+    const codes = (await run(outcomesOf(admin.deleteRecords(all)))).map(({ error }) => error?.code);
     expect(codes).toEqual(['POLICY_VIOLATION', undefined]);
   });
 });

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { createAdmin } from '../../../../src/client/admin/admin.ts';
 import { AdminCalls } from '../../../../src/client/admin/admin-calls.ts';
+import { outcomesOf } from '../../../../src/client/admin/failed-items.ts';
 import type { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
 import { ClusterMetadata } from '../../../../src/client/cluster/cluster-metadata.ts';
 import { LeaderCalls } from '../../../../src/client/cluster/leader-calls.ts';
@@ -53,7 +54,7 @@ test('a list answers item by item and does not throw', async () => {
   const { client, run } = await clientWorld();
   const admin = client.admin();
   await run(admin.createTopic({ name: 'a' }));
-  const outcomes = await run(admin.createTopics([{ name: 'a' }, { name: 'b' }]));
+  const outcomes = await run(outcomesOf(admin.createTopics([{ name: 'a' }, { name: 'b' }])));
   expect(outcomes.map(({ name, error }) => [name, error?.code])).toEqual([
     ['a', 'TOPIC_ALREADY_EXISTS'],
     ['b', undefined],

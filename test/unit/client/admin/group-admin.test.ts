@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { outcomesOf } from '../../../../src/client/admin/failed-items.ts';
 import { GroupAdmin } from '../../../../src/client/admin/group-admin.ts';
 import { openClient } from '../../../../src/client/client.ts';
 import { CoordinatorCalls } from '../../../../src/client/cluster/coordinator-calls.ts';
@@ -35,7 +36,7 @@ async function setUp() {
   }
   await producer.close();
   const reset = async (...resets) => {
-    const outcomes = await admin.resetGroupOffsets(topic, resets);
+    const outcomes = await outcomesOf(admin.resetGroupOffsets(topic, resets));
     return outcomes.map(({ partition, offset, previousOffset, error }) =>
       error === undefined ? `${partition}: ${previousOffset} -> ${offset}` : error.message,
     );
@@ -107,7 +108,7 @@ test('a group with members is shown with them, and left alone', async () => {
     await expect(reset).rejects.toMatchObject({ code: 'NON_EMPTY_GROUP' });
   }
   await expect(admin.deleteGroup(group)).rejects.toThrow('has members; stop them first');
-  const [refused] = await admin.deleteGroupOffsets(group, [{ topic, partition: 0 }]);
+  const [refused] = await outcomesOf(admin.deleteGroupOffsets(group, [{ topic, partition: 0 }]));
   expect(refused.error.code).toBe('GROUP_SUBSCRIBED_TO_TOPIC');
   await consumer.close();
   await admin.deleteGroup(group);
@@ -116,7 +117,7 @@ test('a group with members is shown with them, and left alone', async () => {
 test('offsets are deleted by topic or partition, and then the group', async () => {
   const { topic, group, reset } = await setUp();
   await reset({ topic, to: 'latest' });
-  expect(await admin.deleteGroupOffsets(group, ['none'])).toEqual([]);
+  expect(await outcomesOf(admin.deleteGroupOffsets(group, ['none']))).toEqual([]);
   const deleted = await admin.deleteGroupOffsets(group, [{ topic, partition: 1 }]);
   expect(deleted).toEqual([{ topic, partition: 1, error: undefined }]);
   expect((await admin.describeGroup(group)).partitions).toMatchObject([{ partition: 0 }]);

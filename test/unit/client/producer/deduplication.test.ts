@@ -1,4 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { outcomesOf } from '../../../../src/client/admin/failed-items.ts';
 import { KeyIndex } from '../../../../src/log/derived/keys/key-index.ts';
 import { anotherClient, brokerWorld } from '../../../support/client-world.ts';
 
@@ -30,7 +31,8 @@ async function open(options = {}, configs: object = { [WINDOW]: '20s' }) {
         )
       ).map(({ value }) => value),
     alter: async (set, unset = []) =>
-      (await world.run(admin.alterConfigs([{ name: 'd', set, unset }])))[0].error?.message,
+      (await world.run(outcomesOf(admin.alterConfigs([{ name: 'd', set, unset }]))))[0].error
+        ?.message,
     settings: async () =>
       Object.fromEntries(
         (await world.run(admin.describeConfigs(['d'])))[0].entries.map(({ name, value }) => [
@@ -263,7 +265,9 @@ describe('the window', () => {
     await expect(run(admin.createTable('e', { configs: { [WINDOW]: '1h' } }))).rejects.toThrow(
       'take ids without',
     );
-    const [{ error }] = await run(admin.createPartitions([{ name: 'd', totalCount: 2 }]));
+    const [{ error }] = await run(
+      outcomesOf(admin.createPartitions([{ name: 'd', totalCount: 2 }])),
+    );
     expect(error.message).toContain('away from their ids');
   });
 });

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { outcomesOf } from '../../../../src/client/admin/failed-items.ts';
 import { openClient } from '../../../../src/client/client.ts';
 import { hostOf, ServerCluster } from '../../../support/server-cluster.ts';
 
@@ -19,7 +20,9 @@ async function drained() {
     return holders(name);
   };
   const drain = async (id, options) => {
-    const moves = await cluster.run(admin.reassignPartitions({ drainedIds: [id] }, options));
+    const moves = await cluster.run(
+      outcomesOf(admin.reassignPartitions({ drainedIds: [id] }, options)),
+    );
     await cluster.pass(3_000);
     return moves;
   };
@@ -56,7 +59,7 @@ test('cordoned brokers fill only the places that are missing, and keep what they
     expect(replicaIds.slice(0, 2).toSorted()).toEqual([3, 4]);
   const errors = async (topic, replicationFactor) => {
     const moves = await cluster.run(
-      admin.reassignPartitions({ topics: [{ topic, replicationFactor }] }),
+      outcomesOf(admin.reassignPartitions({ topics: [{ topic, replicationFactor }] })),
     );
     return moves.map(({ error }) => error?.code);
   };

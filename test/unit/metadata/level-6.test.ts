@@ -28,7 +28,7 @@ test('a topic keeps the prefix of its scheduled records through the upgrade, a r
   };
   const records = [level(5), topic('__scheduled'), topic('old'), level(6), topic('new'), renamed];
   const image = throughSnapshot(replayAll(emptyImage, records, 0));
-  const prefixes = ['other', 'new'].map((name) => prefixOf(image, topicByName(image, name)));
+  const prefixes = ['other', 'new'].map((name) => prefixOf(topicByName(image, name)));
   expect(prefixes).toEqual(['old', `~${idOf('new')}`]);
 });
 

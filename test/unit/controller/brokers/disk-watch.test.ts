@@ -81,7 +81,7 @@ test('a disk that has recovered gives its flag to one that has become slow', () 
 
 test('a backup gets no flags', () => {
   const { after, image } = watched();
-  const before = dumpMetadata(image(), 6);
+  const before = dumpMetadata(image(), 8);
   after(7, 1, 1, 900);
-  expect(dumpMetadata(image(), 6)).toEqual(before);
+  expect(dumpMetadata(image(), 8)).toEqual(before);
 });

@@ -14,9 +14,9 @@ const inForce = (world, ...topics: string[]) =>
   topics.map((name) => world.log(name).config.compressionType);
 
 /** Sets the codec without its mark, as it was stored below metadata.version 7. */
-function storeWithoutMark({ run }, { image, runtime }, name: string, value: string) {
+function storeWithoutMark(world, { image, runtime }, name: string, value: string) {
   const { topicId } = topicByName(image, name);
-  return run(
+  return world.run(
     runtime.write(() => ({ records: [{ type: 'topic-config', topicId, key: TYPE, value }] })),
   );
 }

@@ -28,19 +28,15 @@ export interface SavedState<State> {
 export interface CheckpointStore<State> {
   /** Undefined if nothing was saved yet. */
   load(): Promise<SavedState<State> | undefined>;
-  /**
-   * A projection does not change the state until this has settled.
-   *
-   * @param warn passes a line to the client's warnings
-   */
-  save(saved: SavedState<State>, warn?: (line: string) => void): Promise<void>;
+  /** A projection does not change the state until this has settled. */
+  save(saved: SavedState<State>): Promise<void>;
   /** The projection calls it when it closes, after its last save and after `done`. */
   close?(): Promise<void>;
 }
 
 /** How a projection builds and keeps its state. */
 export interface ProjectionStateOptions<State, K, V> extends Versioned {
-  /** The state before the first record. */
+  /** The state before the first record. The projection works on a copy. */
   readonly initial: State;
   /** Returns the state after a record, or changes it in place and returns nothing. */
   readonly apply: (
@@ -67,7 +63,8 @@ export interface ProjectionOptions<
 export interface Projection<State> extends Running {
   /**
    * The current state, which includes all events of an append or none. Throws the error of a
-   * projection that has failed: its state would fall behind for ever.
+   * projection that has failed: its state would fall behind for ever. Also throws while an
+   * asynchronous `apply` changes a state in place that cannot be copied.
    */
   readonly state: State;
 

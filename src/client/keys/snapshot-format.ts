@@ -1,4 +1,3 @@
-import { VarveError } from '../errors.ts';
 import { wholeNumber } from '../options.ts';
 import { revive, StateWriter } from '../replay/state-text.ts';
 
@@ -26,7 +25,6 @@ export interface StoredSnapshot {
 export function textOf(state: unknown): Pick<StoredSnapshot, 'tagged' | 'text'> {
   const writer = new StateWriter({ findsRepeats: true });
   const text = [...writer.chunks(state)].join('');
-  if (writer.change !== undefined) throw new VarveError('SERIALIZATION_FAILED', writer.change);
   return { tagged: writer.hasTags, text };
 }
 

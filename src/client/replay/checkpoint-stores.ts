@@ -9,35 +9,25 @@ import {
   type KeyValueStore,
   type KeyValueStores,
 } from '../../env/ports.ts';
-import { warnProcess } from '../../env/process-warning.ts';
 import { replaceFile } from '../../env/replace-file.ts';
 import { systemFiles } from '../../env/system-files.ts';
 import type { CheckpointStore, SavedState } from '../api/projection.ts';
 import { VarveError } from '../errors.ts';
 import { revive, StateWriter } from './state-text.ts';
+import { withPath } from './store-paths.ts';
 
-type Encoder = (saved: SavedState<unknown>, warn?: (line: string) => void) => Promise<Uint8Array>;
-
-/** The encoder of one store, which warns at most once. */
-function stateEncoder(): Encoder {
+async function encode({ checkpoint, state }: SavedState<unknown>): Promise<Uint8Array> {
   const timers = new NodeTimers({ keepProcess: true });
-  let hasWarned = false;
-  return async ({ checkpoint, state }, warn = warnProcess) => {
-    const writer = new StateWriter();
-    const pieces = [Buffer.from(`{"checkpoint":${JSON.stringify(checkpoint)},"state":`)];
-    let length = 0;
-    for (const chunk of writer.chunks(state)) {
-      if (length > 0) await nextTurn(timers);
-      pieces.push(Buffer.from(chunk));
-      length += pieces.at(-1)!.length;
-      if (length + pieces[0]!.length + TAIL.length > constants.MAX_STRING_LENGTH) throw tooLarge();
-    }
-    if (writer.change !== undefined && !hasWarned) {
-      hasWarned = true;
-      warn(writer.change);
-    }
-    return Buffer.concat([...pieces, Buffer.from(writer.hasTags ? TAIL : '}')]);
-  };
+  const writer = new StateWriter();
+  const pieces = [Buffer.from(`{"checkpoint":${JSON.stringify(checkpoint)},"state":`)];
+  let length = 0;
+  for (const chunk of writer.chunks(state)) {
+    if (length > 0) await nextTurn(timers);
+    pieces.push(Buffer.from(chunk));
+    length += pieces.at(-1)!.length;
+    if (length + pieces[0]!.length + TAIL.length > constants.MAX_STRING_LENGTH) throw tooLarge();
+  }
+  return Buffer.concat([...pieces, Buffer.from(writer.hasTags ? TAIL : '}')]);
 }
 
 /** Without it a state is plain JSON, whatever keys it has. */
@@ -62,9 +52,12 @@ function parsed<State>(bytes: Uint8Array, path: string): SavedState<State> {
   }
 }
 
+const at = <Store extends object>(path: string, store: Store): Store =>
+  withPath(store, nodePath.resolve(path));
+
 /** Keeps a state as JSON in a file, with its Maps, Sets, Dates, BigInts and bytes. */
 export const fileCheckpoints = <State>(path: string): CheckpointStore<State> =>
-  fileStore(path, systemFiles(), nodePath);
+  at(path, fileStore(path, systemFiles(), nodePath));
 
 /** @param paths the rules for paths on this system */
 export function fileStore<State>(
@@ -74,7 +67,6 @@ export function fileStore<State>(
 ): CheckpointStore<State> {
   const full = paths.resolve(path);
   const folder = paths.dirname(full);
-  const encode = stateEncoder();
   return {
     async load() {
       try {
@@ -86,8 +78,7 @@ export function fileStore<State>(
         throw new VarveError('INVALID_ARGUMENT', `there is no folder ${folder}; make it first`);
       }
     },
-    save: async (saved, warn) =>
-      replaceFile(files, folder, paths.basename(full), await encode(saved, warn)),
+    save: async (saved) => replaceFile(files, folder, paths.basename(full), await encode(saved)),
   };
 }
 
@@ -95,10 +86,9 @@ const KEY: Uint8Array = Buffer.from('state');
 
 /** Like `fileCheckpoints`, but in a LevelDB folder, which is locked while it is open. */
 export const levelCheckpoints = <State>(path: string): CheckpointStore<State> =>
-  levelStore(nodePath.resolve(path), new NodeStores(systemFiles()));
+  at(path, levelStore(nodePath.resolve(path), new NodeStores(systemFiles())));
 
 export function levelStore<State>(full: string, stores: KeyValueStores): CheckpointStore<State> {
-  const encode = stateEncoder();
   let opened: Promise<KeyValueStore> | undefined;
   const store = (): Promise<KeyValueStore> => {
     opened ??= stores.open(full);
@@ -109,8 +99,8 @@ export function levelStore<State>(full: string, stores: KeyValueStores): Checkpo
       const bytes = await (await store()).get(KEY);
       return bytes === undefined ? undefined : parsed<State>(bytes, full);
     },
-    async save(saved, warn) {
-      const value = await encode(saved, warn);
+    async save(saved) {
+      const value = await encode(saved);
       await (await store()).batch([{ type: 'put', key: KEY, value }], { sync: true });
     },
     async close() {

@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util';
 import { nextTurn } from '../../env/abortable.ts';
 import { currentScopes, runCommitting, runInScope } from '../../env/async-scopes.ts';
 import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
@@ -13,7 +12,7 @@ import type { Serialization } from '../api/serialization.ts';
 import type { AnyRecord } from '../client-env.ts';
 import { Closing } from '../closing.ts';
 import { consumerOptionNames } from '../consumer/consumer-options.ts';
-import { argumentError, closedError } from '../errors.ts';
+import { argumentError, closedError, VarveError } from '../errors.ts';
 import type { Election, ElectionSettings } from '../group/election.ts';
 import { handled, isPromise } from '../is-promise.ts';
 import { closeWith, milliseconds, onlyKnown } from '../options.ts';
@@ -22,7 +21,8 @@ import { Milestones } from './milestones.ts';
 import { RecordWaits } from './record-waits.ts';
 import { MissedTombstones, type Replay } from './replay.ts';
 import { awaitEnd } from './slow-close.ts';
-import { WholeState } from './whole-state.ts';
+import { takePath } from './store-paths.ts';
+import { faithfulCopy, WholeState } from './whole-state.ts';
 
 /** An option for views. It gets the records of an append, and changes the state in one step. */
 export const applyAppend: unique symbol = Symbol('applyAppend');
@@ -82,6 +82,9 @@ export const withVersion = (checkpoint: Checkpoint, { version }: Versioned): Che
 const DEADLOCK_MS = 5_000;
 const CLOSE_WARNING = 'the last save has failed, or the store could not be closed';
 
+/** For each `initial` that cannot be copied, the projection that changes it in place. */
+const owners = new WeakMap<object, unknown>();
+
 /** Folds records into a state, and saves that state with its checkpoint. */
 export class Projection<State> implements api.Projection<State> {
   readonly #options: AnyOptions<State> & AppendOption<State>;
@@ -94,6 +97,9 @@ export class Projection<State> implements api.Projection<State> {
   /** All that `#run` calls runs within it. */
   readonly #scope = { isOver: false, committingCall: (): unknown => this.#inHand };
   readonly #closing = new Closing();
+  /** Undefined if `initial` cannot be copied. Then `apply` gets that itself. */
+  readonly #initial: { readonly state: State } | undefined;
+  readonly #freePath: () => void;
   #replay: AnyReplay | undefined;
   #state: State;
   /** What the application sees while the state is rebuilt. */
@@ -132,7 +138,9 @@ export class Projection<State> implements api.Projection<State> {
     this.#waits = new RecordWaits(deps.topics, deps.timers, deps.requestTimeoutMs);
     this.#options = options;
     this.#deps = deps;
-    this.#state = initial;
+    this.#initial = faithfulCopy(initial);
+    this.#state = (this.#fresh() ?? { state: initial }).state;
+    this.#freePath = takePath(store);
     this.#whole = new WholeState(deps.clock, deps.logger);
     this.#running = runInScope(this.#scope, () => this.#run());
     this.#running.then(
@@ -217,6 +225,7 @@ export class Projection<State> implements api.Projection<State> {
   }
 
   #beginClose(callers: AbortSignal | undefined): Promise<void> {
+    this.#freePath();
     const isWithin = currentScopes().includes(this.#scope);
     // A callback other than `apply` may await this call, so `close` must not wait for it.
     const given = isWithin && !this.#isApplying ? AbortSignal.abort() : callers;
@@ -270,15 +279,16 @@ export class Projection<State> implements api.Projection<State> {
     const saved = loaded?.checkpoint?.version === version ? loaded : undefined;
     if (saved !== undefined) this.#state = saved.state as State;
     if (store !== undefined && !this.#closing.hasBegun) this.#saveLater();
-    const fresh = freshStates(initial, saved === undefined);
+    let unused = saved && { state: initial };
     for (let from = saved?.checkpoint; !this.#closing.hasBegun; from = undefined) {
       try {
         return await this.#follow(from ?? 'earliest');
       } catch (err) {
         // The projection was closed before the replay had begun, or its client during `apply`.
         if (this.#isShutdown(err)) return;
-        const start = err instanceof MissedTombstones ? fresh() : undefined;
+        const start = err instanceof MissedTombstones ? (this.#fresh() ?? unused) : undefined;
         if (start === undefined) throw err;
+        unused = undefined;
         this.#deps.logger.warn({ err }, 'the projection rebuilds its state');
         await this.#saving?.catch(() => {});
         if (this.#milestones.isCaughtUp) this.#former ??= { state: this.#state };
@@ -286,6 +296,10 @@ export class Projection<State> implements api.Projection<State> {
         this.#whole.dropCopy();
       }
     }
+  }
+
+  #fresh(): { readonly state: State } | undefined {
+    return this.#initial && faithfulCopy(this.#initial.state);
   }
 
   #isShutdown(error: unknown): boolean {
@@ -355,11 +369,23 @@ export class Projection<State> implements api.Projection<State> {
   #adopt(next: unknown, wasAsync: boolean): void {
     this.#inHand = undefined;
     const before = this.#state;
-    // Only an object can have been changed in place.
-    const isInPlace =
-      this.#options.initial !== undefined && typeof before === 'object' && before !== null;
-    if (next !== undefined || !isInPlace) this.#state = next as State;
+    const { initial } = this.#options;
+    if (next !== undefined || initial === undefined) this.#state = next as State;
+    else if (typeof before !== 'object' || before === null) {
+      throw argumentError(
+        `\`apply\` returned nothing for the state ${String(before)}, which it cannot change in place; return the new state`,
+      );
+    } else if (before === initial && !this.#owns(before)) {
+      throw argumentError(
+        'another projection has changed `initial` in place, as it cannot be copied; give each its own',
+      );
+    }
     this.#whole.applied(wasAsync, before, this.#state);
+  }
+
+  #owns(initial: object): boolean {
+    if (!owners.has(initial)) owners.set(initial, this.#scope);
+    return owners.get(initial) === this.#scope;
   }
 
   #wentLive(): void {
@@ -370,6 +396,7 @@ export class Projection<State> implements api.Projection<State> {
 
   #failed(err: unknown): void {
     this.#scope.isOver = true;
+    this.#freePath();
     this.#timer?.cancel();
     this.#due?.reject(err);
     this.#milestones.fail(err);
@@ -397,9 +424,7 @@ export class Projection<State> implements api.Projection<State> {
 
   async #saveTo(store: Pick<CheckpointStore<State>, 'save'>): Promise<void> {
     const checkpoint = withVersion(this.#replay!.checkpoint(), this.#options);
-    const warn = (err: unknown): void =>
-      this.#deps.logger.warn({ err }, 'a part of the state is saved as plain JSON');
-    await runCommitting(() => store.save({ checkpoint, state: this.#state }, warn));
+    await runCommitting(() => store.save({ checkpoint, state: this.#state }));
     this.#hasChanged = false;
   }
 
@@ -411,6 +436,13 @@ export class Projection<State> implements api.Projection<State> {
         await this.#saveSoon();
       } catch (err) {
         if (this.#isShutdown(err)) return;
+        const isFinal = VarveError.is(err) && err.code === 'SERIALIZATION_FAILED';
+        if (isFinal && !this.#scope.isOver) {
+          // No later save could succeed, so each restart would begin where this one has.
+          this.#failed(err);
+          this.#hasChanged = false;
+          return await this.#replay?.close();
+        }
         reason = `${err}`;
         const isNews = reason !== told && this.#failure === undefined;
         if (isNews)
@@ -422,29 +454,4 @@ export class Projection<State> implements api.Projection<State> {
       if (!this.#closing.hasBegun && !this.#scope.isOver) this.#saveLater(reason);
     });
   }
-}
-
-/**
- * Supplies initial states for rebuilds, if it can. It keeps a copy, as `apply` may mutate them.
- *
- * @param isUsed `apply` gets `initial` itself
- */
-function freshStates<State>(
-  initial: State,
-  isUsed: boolean,
-): () => { readonly state: State } | undefined {
-  let unused = isUsed ? undefined : { state: initial };
-  let copy: { readonly state: State } | undefined;
-  try {
-    copy = structuredClone({ state: initial });
-    // The clone of an instance has lost its class.
-    if (!isDeepStrictEqual(copy.state, initial)) copy = undefined;
-  } catch {
-    // A state with functions cannot be cloned.
-  }
-  return () => {
-    const next = unused ?? structuredClone(copy);
-    unused = undefined;
-    return next;
-  };
 }

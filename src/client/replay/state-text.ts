@@ -40,21 +40,19 @@ interface Frame {
 export class StateWriter {
   /** The text needs `revive`. */
   hasTags = false;
-  /** The first part that will not be loaded as it was, and why. */
-  change: string | undefined;
   readonly #frames: Frame[] = [];
   readonly #seen: Set<object> | undefined;
   #text = '';
 
   /**
-   * @param options with `findsRepeats`, an object in two places is a `change`. That costs memory
+   * @param options with `findsRepeats`, an object in two places is refused. That costs memory
    *   for each object
    */
   constructor({ findsRepeats }: { readonly findsRepeats?: boolean } = {}) {
     this.#seen = findsRepeats ? new Set() : undefined;
   }
 
-  /** @throws VarveError for a part that cannot be saved */
+  /** @throws VarveError for a part that would not be loaded as it is */
   *chunks(state: unknown): Generator<string> {
     this.#write(state);
     for (let frame = this.#frames.at(-1); frame !== undefined; frame = this.#frames.at(-1)) {
@@ -80,7 +78,7 @@ export class StateWriter {
       frame.kind === 'object' &&
       Object.getOwnPropertyDescriptor(frame.container, item as string)?.get
     )
-      this.#changes('is a getter, and is loaded as a fixed value');
+      throw this.#refusal('is a getter, and would be loaded as a fixed value');
     this.#write(frame.kind === 'object' ? Reflect.get(frame.container, item as string) : item);
   }
 
@@ -102,16 +100,16 @@ export class StateWriter {
         else this.#writeObject(value);
         break;
       default:
-        if (value !== undefined) this.#changes(`is a ${typeof value}, and is loaded as undefined`);
+        if (value !== undefined) throw this.#refusal(`is a ${typeof value}`);
         this.#tag('undefined', null);
     }
   }
 
-  #writeObject(value: object, mayAsk = true): void {
-    if (this.#seen?.has(value)) this.#changes('is also in another place, and is loaded as a copy');
+  #writeObject(value: object): void {
+    if (this.#seen?.has(value))
+      throw this.#refusal('is also in another place, and would be loaded as a copy');
     this.#seen?.add(value);
     const prototype: unknown = Object.getPrototypeOf(value);
-    const hasToJson = mayAsk && typeof Reflect.get(value, 'toJSON') === 'function';
     // By name: a test runner may make the objects of an application in another realm.
     const name = prototype === null ? '' : Object(prototype).constructor?.name;
     if (dateNames.has(name) && types.isDate(value)) {
@@ -124,11 +122,6 @@ export class StateWriter {
         name,
         Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64'),
       );
-    } else if (hasToJson) {
-      this.#changes('has `toJSON`, and is loaded as what that returns');
-      const json: unknown = Reflect.get(value, 'toJSON').call(value);
-      if (typeof json === 'object' && json !== null) this.#writeObject(json, false);
-      else this.#write(json);
     } else {
       this.#writeContainer(value, name);
     }
@@ -143,7 +136,7 @@ export class StateWriter {
       ? type
       : 'Object';
     if (name !== loadedAs && name !== '') {
-      this.#changes(`is of class ${name}, and is loaded as a plain ${loadedAs}`);
+      throw this.#refusal(`is of class ${name}, and would be loaded as a plain ${loadedAs}`);
     }
     if (type === 'Array') this.#open(value, 'array', (value as unknown[]).values());
     else if (type === 'Map')
@@ -178,10 +171,6 @@ export class StateWriter {
   #tag(type: string, value: unknown): void {
     this.hasTags = true;
     this.#text += JSON.stringify({ [TAG]: type, value });
-  }
-
-  #changes(how: string): void {
-    this.change ??= `${placeOf(this.#frames)} ${how}`;
   }
 
   #tooDeep(): VarveError {

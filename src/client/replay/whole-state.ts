@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../env/ports.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import { argumentError } from '../errors.ts';
 import { cloneState } from '../keys/clone-state.ts';
 import { firstTimes } from '../warnings.ts';
 
@@ -8,6 +9,7 @@ import { firstTimes } from '../warnings.ts';
 const REUSE = 10;
 const SLOW_COPY_MS = 50;
 const REMEDY = 'make `apply` synchronous, or let it always return a new state';
+const SLOW = `the projection is slow, as it copies its state before appends; ${REMEDY}`;
 
 /**
  * Hides the part of an append that an asynchronous `apply` has applied so far. The application sees
@@ -19,7 +21,8 @@ export class WholeState<State> {
   /** Undefined until the first record has shown how `apply` works. */
   #needsCopy: boolean | undefined;
   #canCopy = true;
-  #wasInPlace = false;
+  /** Undefined until `apply` has finished a record. */
+  #wasInPlace: boolean | undefined;
   #copy: { readonly state: State; readonly untilMs: number } | undefined;
   /** The append that is being applied. */
   #append:
@@ -39,8 +42,8 @@ export class WholeState<State> {
       this.dropCopy();
       return state;
     }
-    if (this.#wasInPlace && !append.isCopy)
-      this.#warn(`\`state\` was read while it had only a part of an append; ${REMEDY}`);
+    if (this.#wasInPlace !== false && !append.isCopy)
+      throw argumentError(`\`state\` has only a part of an append just now; ${REMEDY}`);
     return append.before;
   }
 
@@ -82,18 +85,13 @@ export class WholeState<State> {
     const tookMs = this.#clock.monotonicMs() - startMs;
     this.#canCopy = copy !== undefined;
     this.#copy = copy && { ...copy, untilMs: startMs + REUSE * tookMs };
-    if (this.#needsCopy && tookMs > SLOW_COPY_MS)
-      this.#warn(`the projection is slow, as it copies its state before appends; ${REMEDY}`);
+    if (this.#needsCopy && tookMs > SLOW_COPY_MS && this.#isNew(SLOW)) this.#logger.warn({}, SLOW);
     return this.#copy;
-  }
-
-  #warn(text: string): void {
-    if (this.#isNew(text)) this.#logger.warn({}, text);
   }
 }
 
 /** Undefined if the state has an instance of a class, also of one that extends `Map`. */
-function faithfulCopy<State>(state: State): { readonly state: State } | undefined {
+export function faithfulCopy<State>(state: State): { readonly state: State } | undefined {
   try {
     const copy = cloneState(state);
     return isDeepStrictEqual(copy, state) ? { state: copy } : undefined;

@@ -64,28 +64,26 @@ test('a large state is saved over many turns of the event loop', async () => {
   const state = new Map(Array.from({ length: 30_000 }, (_, at) => [`key ${at}`, at]));
   let isLastRead = false;
   let wasReadInFirstTurn;
-  state.set('last', {
-    get value() {
-      isLastRead = true;
-      return 1;
-    },
-  });
+  const ownKeys = () => {
+    isLastRead = true;
+    return [];
+  };
+  state.set('last', new Proxy({}, { ownKeys }));
   setImmediate(() => (wasReadInFirstTurn = isLastRead));
   const store = fileCheckpoints(join(folder, 'large'));
   await store.save({ ...saved(1), state });
   expect([wasReadInFirstTurn, (await store.load()).state.size]).toEqual([false, 30_001]);
 });
 
-test('an instance of a class is saved as JSON, with one warning', async () => {
+test('an instance of a class is refused, and the saved state stays', async () => {
   class Account {
     total = 3;
   }
   const store = fileCheckpoints(join(folder, 'classes'));
-  const lines = [];
-  for (const _ of [1, 2])
-    await store.save({ ...saved(1), state: [new Account()] }, (line) => lines.push(line));
-  expect(lines).toEqual(['state[0] is of class Account, and is loaded as a plain Object']);
-  expect((await store.load()).state).toStrictEqual([{ total: 3 }]);
+  await store.save(saved(1));
+  const saving = store.save({ ...saved(2), state: [new Account()] });
+  await expect(saving).rejects.toThrow('state[0] is of class Account');
+  expect(await store.load()).toEqual(saved(1));
 });
 
 test('on Windows a path has backslashes, and no folder is synced', async () => {

@@ -326,3 +326,46 @@ test('a first start tells of retention, and a rebuild after it keeps what was sa
     expect(reason.code).toBe('INCOMPLETE_REPLAY');
   expect([saves.at(-1).state, db.rows.length]).toEqual([3, 3]);
 });
+
+test('two projections do not share their `initial`', async () => {
+  const { client, send, run, failure } = await groupWorld();
+  await send([1, 2, 3]);
+  const start = (initial) => client.projection('t', { initial, apply: (state) => void state.n++ });
+  const plain = { n: 0 };
+  const both = [start(plain), start(plain)];
+  await run(Promise.all(both.map(({ caughtUp }) => caughtUp)));
+  expect([plain.n, ...both.map(({ state }) => state.n)]).toEqual([0, 3, 3]);
+  const instance = new (class Counter {
+    n = 0;
+  })();
+  await run(start(instance).caughtUp);
+  expect((await failure(start(instance).caughtUp)).message).toContain('give each its own');
+});
+
+test('an `apply` that returns nothing for a number fails', async () => {
+  const { client, send, failure } = await groupWorld();
+  await send([1]);
+  const { caughtUp } = client.projection('t', { initial: 0, apply() {} });
+  expect((await failure(caughtUp)).message).toContain('return the new state');
+});
+
+test('a file belongs to one open projection', async () => {
+  const { sum } = await withTopic();
+  const start = () => sum({ store: fileCheckpoints(join(folder, 'shared')) });
+  const first = start();
+  expect(start).toThrow('another open projection');
+  await first.close();
+  await start().close();
+});
+
+test('a state that would be loaded differently ends the projection at its first save', async () => {
+  const { send, sum } = await withTopic();
+  await send(1);
+  const projection = sum({
+    store: fileCheckpoints(join(folder, 'instances')),
+    saveIntervalMs: 1,
+    apply: () => ({ sum: new URL('http://localhost/') }),
+  });
+  await expect(projection.done).rejects.toThrow('state.sum is of class URL');
+  await projection.close();
+});

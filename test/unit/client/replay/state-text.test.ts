@@ -6,7 +6,7 @@ import { revive, StateWriter } from '../../../../src/client/replay/state-text.ts
 function reloaded(state) {
   const writer = new StateWriter();
   const json = JSON.parse([...writer.chunks(state)].join(''));
-  return { state: writer.hasTags ? revive(json) : json, change: writer.change };
+  return writer.hasTags ? revive(json) : json;
 }
 
 test('any state of plain data, Maps, Sets, Dates, BigInts and bytes is loaded as it was', () => {
@@ -24,20 +24,16 @@ test('any state of plain data, Maps, Sets, Dates, BigInts and bytes is loaded as
     ],
   });
   fc.assert(
-    fc.property(anything, (state) =>
-      assert.deepStrictEqual(reloaded(state), { state, change: undefined }),
-    ),
+    fc.property(anything, (state) => assert.deepStrictEqual(reloaded(state), state)),
     { numRuns: 500 },
   );
 });
 
-test('what JSON changes is named', () => {
-  const url = new URL('http://localhost/');
-  expect(reloaded({ pages: new Map([['home', [url]]]) })).toEqual({
-    state: { pages: new Map([['home', [url.href]]]) },
-    change: 'state.pages.get("home")[0] has `toJSON`, and is loaded as what that returns',
-  });
-  expect(reloaded({ 'a b': () => 1 }).change).toContain('state["a b"] is a function');
+test('what would be loaded differently is refused by its place', () => {
+  const pages = new Map([['home', [new URL('http://localhost/')]]]);
+  expect(() => reloaded({ pages })).toThrow('state.pages.get("home")[0] is of class URL');
+  expect(() => reloaded({ 'a b': () => 1 })).toThrow('state["a b"] is a function');
+  expect(() => reloaded({ price: { toJSON: () => '12' } })).toThrow('state.price.toJSON is a');
 });
 
 test('what cannot be saved is refused by its place', () => {
@@ -50,7 +46,7 @@ test('what cannot be saved is refused by its place', () => {
 test('the deepest state that can be saved can be loaded', () => {
   let state = 0n;
   for (let depth = 0; depth < 4_000; depth++) state = { next: state };
-  expect(reloaded(state).change).toBeUndefined();
+  expect(reloaded(state)).toHaveProperty('next');
   expect(() => reloaded([state])).toThrow('has more than 4000 levels');
 });
 
@@ -60,7 +56,7 @@ test.each([
 ])('a Date stays a Date under %s', (_, fake) => {
   fake();
   try {
-    expect(reloaded([new Date(7)])).toEqual({ state: [new Date(7)], change: undefined });
+    expect(reloaded([new Date(7)])).toEqual([new Date(7)]);
   } finally {
     vi.useRealTimers();
   }

@@ -197,7 +197,15 @@ test('a record that fails leaves no part of its append in the store', async () =
   expect(() => projection.state).toThrow('bug');
 });
 
-test('a state that cannot be copied warns when a part of an append is read', async () => {
+function sumOrRefusal(projection) {
+  try {
+    return projection.state.sum;
+  } catch (error) {
+    return error.code;
+  }
+}
+
+test('a state that cannot be copied is not shown with a part of an append', async () => {
   const world = await ledgerWorld();
   await world.transfers(2);
   class Totals extends Map {
@@ -205,8 +213,8 @@ test('a state that cannot be copied warns when a part of an append is read', asy
   }
   const options = { value: 'json', ...kinds['an asynchronous `apply` in place'](world) };
   const projection = world.client.projection('e', { initial: new Totals(), ...options });
-  await world.watch(100, () => projection.state);
-  expect(world.warnings()).toEqual([expect.stringContaining('make `apply` synchronous')]);
+  const seen = await world.watch(100, () => sumOrRefusal(projection));
+  expect(seen.toSorted()).toEqual([0, 'INVALID_ARGUMENT']);
 });
 
 test('a view with an asynchronous schema has all keys of a batch or none', async () => {
@@ -233,14 +241,14 @@ test('an asynchronous `apply` that reads `state` gets all records before its own
   expect(projection.state.count).toBe(9);
 });
 
-test('an `apply` that is asynchronous only later warns when a part is read', async () => {
-  const { client, store, sleep, run, watch, warnings } = await ledgerWorld();
+test('an `apply` that is asynchronous only later does not show a part either', async () => {
+  const { client, store, sleep, run, watch } = await ledgerWorld();
   await run(store.append('k', [0], ANY));
   const apply = (state, record) =>
     addInPlace(state, record) ?? (record.value > 0 ? sleep(10) : undefined);
   const projection = client.projection('e', { value: 'json', initial: { sum: 0 }, apply });
   await run(projection.caughtUp);
   await run(store.append('k', [5, -5], ANY));
-  await watch(30, () => projection.state);
-  expect(warnings()).toEqual([expect.stringContaining('only a part of an append')]);
+  const seen = await watch(30, () => sumOrRefusal(projection));
+  expect(seen.toSorted()).toEqual([0, 'INVALID_ARGUMENT']);
 });

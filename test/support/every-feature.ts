@@ -30,16 +30,15 @@ export async function loadedQueue(client: Client, name: string): Promise<QueueDe
   return queue;
 }
 
-/** Sums. With a `factor` of 0 only a snapshot gives a state, and none is saved. */
-const wallets = (client: Client, factor = 1) =>
+const wallets = (client: Client) =>
   client.eventStore('wallets', { value: 'json' }).entity({
     initial: 0,
-    apply: (sum, amount) => sum + factor * Number(amount),
-    snapshots: { every: factor === 0 ? 1_000 : 1, schema: 1 },
+    apply: (sum, amount) => sum + Number(amount),
+    snapshots: { every: 1, schema: 1 },
   });
 
 export const snapshotOf = async (client: Client, key: string): Promise<number> =>
-  (await wallets(client, 0).load(key)).state;
+  Object((await client.table('wallets.snapshots', { value: 'json' }).get(key)).value).state ?? 0;
 
 /** Runs the pipeline until it has billed this order. */
 async function bill(client: Client, order: string): Promise<void> {

@@ -6,14 +6,17 @@ import type { RecordPlace } from './records.ts';
 /** When an entity saves the state of a key. */
 export interface SnapshotOptions {
   /**
-   * Tells the snapshots of this entity from those of the store's other entities, in all
-   * applications: 1 to 100 characters.
+   * Keeps the snapshots of this entity beside those of the store's other entities, which would
+   * otherwise replace them: 1 to 100 characters.
    */
   readonly name?: string | undefined;
   /** A snapshot is saved after this many events of a key. */
   readonly every: number;
-  /** Raise it when `initial` or `apply` changes. Snapshots with another number are ignored. */
-  readonly schema: number;
+  /**
+   * Raise it when a function or variable that `apply` uses changes; 0 by default. Snapshots of
+   * another number, another text of `apply` or another `initial` are ignored.
+   */
+  readonly schema?: number | undefined;
 }
 
 /** What `apply` knows of an event beside its value. */

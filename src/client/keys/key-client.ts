@@ -42,7 +42,7 @@ export class KeyClient {
   readonly warnOnce: (text: string, topic: string) => void;
   readonly appendMutex: KeyedMutex = new KeyedMutex();
   readonly commandMutex: KeyedMutex = new KeyedMutex();
-  /** The `apply` whose states are the snapshots of a topic, name and schema. */
+  /** The `apply` whose states are the snapshots of a topic, name, schema and hash. */
   readonly snapshotUsers: Map<string, unknown> = new Map();
   /** By key name. A list is here while it has appends. */
   readonly appendLists: Map<string, AppendList> = new Map();

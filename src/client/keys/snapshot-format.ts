@@ -4,7 +4,7 @@ import { revive, StateWriter } from '../replay/state-text.ts';
 // A key has one value in the table, whatever entities save their states there. So an erasure by any
 // version of client or broker reaches them all. Brokers read its first fields: see `snapshotHead`.
 //
-//   without names  {"topicId":…,"schema":1,"version":7,"tagged":false,"state":…}
+//   without names  {"topicId":…,"schema":1,"version":7,"hash":…,"tagged":false,"state":…}
 //   with names     {"topicId":…,"schema":2^53,"version":LOWEST,"named":[{"name":…,"schema":…},…]}
 
 /** No entity can have this schema, so a client that knows no names ignores the value. */
@@ -16,6 +16,8 @@ export interface StoredSnapshot {
   readonly name: string;
   readonly schema: number;
   readonly version: number;
+  /** Of the `apply` and `initial` that have made the state. A snapshot without one fits no entity. */
+  readonly hash: number | undefined;
   readonly tagged: boolean;
   /** JSON. */
   readonly text: string;
@@ -32,8 +34,8 @@ export function encodeSnapshots(topicId: string, all: readonly StoredSnapshot[])
   const withField = (head: object, field: string): string =>
     `${JSON.stringify(head).slice(0, -1)},${field}}`;
   if (all.length === 1 && all[0]!.name === '') {
-    const { schema, version, tagged, text } = all[0]!;
-    return Buffer.from(withField({ topicId, schema, version, tagged }, `"state":${text}`));
+    const { schema, version, hash, tagged, text } = all[0]!;
+    return Buffer.from(withField({ topicId, schema, version, hash, tagged }, `"state":${text}`));
   }
   const version = Math.min(...all.map((each) => each.version));
   const named = all.map(({ text, ...head }) => withField(head, `"state":${text}`));
@@ -48,10 +50,11 @@ export function parseSnapshots(value: Uint8Array | undefined, topicId: string): 
   const saved = value && JSON.parse(Buffer.from(value).toString());
   if (saved?.topicId !== topicId) return [];
   const all: ParsedSnapshot[] = saved.schema === NAMED ? saved.named : [{ ...saved, name: '' }];
-  return all.map(({ name, schema, version, tagged, state }) => ({
+  return all.map(({ name, schema, version, hash, tagged, state }) => ({
     name,
     schema,
     version: wholeNumber('the version of a snapshot', version, { min: 0 }),
+    hash,
     tagged,
     state,
   }));

@@ -1,3 +1,5 @@
+import { inspect } from 'node:util';
+import { murmur2 } from '../../codec/murmur2.ts';
 import { EMPTY_SNAPSHOT, snapshotTableOf } from '../../model/snapshot-table.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { CallOptions } from '../api/calls.ts';
@@ -39,8 +41,9 @@ export class Snapshots {
   readonly every: number;
   readonly #name: string;
   readonly #schema: number;
-  /** A stored snapshot may hold the value of a getter. Loaded, it would never change again. */
-  readonly #loads: boolean;
+  readonly #hash: number;
+  /** Another entity of this client may have other states, and the same name, schema and hash. */
+  readonly #isAmbiguous: boolean;
   readonly #events: KeyedTopic;
   readonly #table: KeyedTopic;
   /** The codes of the failures that the application was warned of. */
@@ -54,24 +57,23 @@ export class Snapshots {
     onlyKnown('`snapshots`', options, { name: true, every: true, schema: true });
     this.every = wholeNumber('snapshots.every', options.every, { min: 1 });
     this.#name = options.name === undefined ? '' : checkedName(options.name);
-    this.#schema = wholeNumber('snapshots.schema', options.schema, { min: 0 });
-    this.#loads = canBeSaved(initial);
+    this.#schema = wholeNumber('snapshots.schema', options.schema ?? 0, { min: 0 });
+    this.#hash =
+      murmur2(
+        Buffer.from(`${apply}\n${savedText(initial) ?? inspect(initial, { depth: null })}`),
+      ) >>> 0;
     this.#events = events;
     this.#table = tableOf(events);
     const { snapshotUsers } = events.client;
-    const user = `${events.name}/${this.#schema}/${this.#name}`;
-    const other = snapshotUsers.get(user) ?? apply;
-    const remedy = "would load the other's states; give each its own `snapshots.name`";
-    const subject = `keeps snapshots of ${events.name} with schema ${this.#schema}`;
-    if (`${other}` !== `${apply}`)
-      throw argumentError(`another entity ${subject}, and each ${remedy}`);
+    const user = `${events.name}/${this.#schema}/${this.#hash}/${this.#name}`;
+    if (!snapshotUsers.has(user)) snapshotUsers.set(user, apply);
     // Two functions of one source text may still differ in their variables.
-    if (other !== apply && this.#name === '')
+    this.#isAmbiguous = this.#name === '' && snapshotUsers.get(user) !== apply;
+    if (this.#isAmbiguous)
       events.client.warnOnce(
-        `a second entity ${subject}. If they differ, each ${remedy}`,
+        'an entity loads slowly, without snapshots, as another has an `apply` of the same text; give each its own `snapshots.name`',
         events.name,
       );
-    snapshotUsers.set(user, apply);
   }
 
   /**
@@ -86,12 +88,8 @@ export class Snapshots {
       const own = parseSnapshots(records[0]?.value, topicId).find(
         ({ name }) => name === this.#name,
       );
-      if (own?.schema !== this.#schema) return undefined;
-      if (this.#loads) return { version: own.version, state: stateOf(own) };
-      const text =
-        'an entity ignores its snapshots, as `initial` has a getter, or another part that they cannot hold';
-      table.client.warnOnce(text, this.#events.name);
-      return undefined;
+      if (!this.#fits(own) || this.#isAmbiguous) return undefined;
+      return { version: own.version, state: stateOf(own) };
     } catch (error) {
       const { code } = Object(error);
       const isSetUpWrong = table.opened === undefined && SETUP_ERRORS.has(code);
@@ -103,9 +101,11 @@ export class Snapshots {
 
   /** Takes the state as it is now, and stores it in the background. */
   save(ofEvents: Key, topicId: string, { state, version }: Snapshot): void {
+    if (this.#isAmbiguous) return;
     this.#table.client.save(async (signal) => {
       try {
-        const own = { name: this.#name, schema: this.#schema, version, ...textOf(state) };
+        const head = { name: this.#name, schema: this.#schema, version, hash: this.#hash };
+        const own = { ...head, ...textOf(state) };
         for (let attempt = 0; attempt < SAVE_ATTEMPTS; attempt++)
           if (await this.#store(ofEvents, topicId, own, { isRetry: attempt > 0, signal })) return;
       } catch (error) {
@@ -135,7 +135,7 @@ export class Snapshots {
     if (erasedVersion > own.version) return true;
     const all = readable(present.records[0]?.value, topicId);
     const rival = isRetry ? all.find(({ name }) => name === own.name) : undefined;
-    if (rival?.schema === own.schema && rival.version >= own.version) return true;
+    if (this.#fits(rival) && rival.version >= own.version) return true;
     const others = all.filter(({ name, version }) => name !== own.name && version >= erasedVersion);
     const value = encodeSnapshots(topicId, [...others.map(asStored), own]);
     const change = { key, expected: present.version ?? ('none' as const), values: [value] };
@@ -146,6 +146,10 @@ export class Snapshots {
       if (Object(error).code === 'VERSION_CONFLICT') return false;
       throw error;
     }
+  }
+
+  #fits(found: ParsedSnapshot | undefined): found is ParsedSnapshot {
+    return found?.schema === this.#schema && found.hash === this.#hash;
   }
 
   #warn(err: unknown, message: string): void {
@@ -164,12 +168,12 @@ function checkedName(name: string): string {
   );
 }
 
-function canBeSaved(state: unknown): boolean {
+/** Undefined if the state cannot be saved. */
+function savedText(state: unknown): string | undefined {
   try {
-    textOf(state);
-    return true;
+    return textOf(state).text;
   } catch {
-    return false;
+    return undefined;
   }
 }
 

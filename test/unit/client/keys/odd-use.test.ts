@@ -23,17 +23,6 @@ test('a state that has one object in two places is the same from the cache and f
   expect(world.warnings()).toEqual(['a snapshot could not be saved']);
 });
 
-test('two entities of a store cannot share snapshots', async () => {
-  const { store } = await keysWorld();
-  const snapshots = { every: 1, schema: 1 };
-  const sum = () => store.entity({ initial: 0, apply: (sum, event) => sum + event, snapshots });
-  sum();
-  sum();
-  expect(() => store.entity({ initial: 0, apply: (count) => count + 1, snapshots })).toThrow(
-    'its own `snapshots.name`',
-  );
-});
-
 test('a value that cannot be read fails only its key in a view, until it is replaced', async () => {
   const { client, run } = await keysWorld();
   const [raw, table] = [client.table('t'), client.table('t', { value: 'json' })];

@@ -69,14 +69,25 @@ test("a save drops the others' snapshots from before a producer's marker", async
   expect(JSON.parse(await stored(world)).named).toMatchObject([{ name: 'count', state: 2 }]);
 });
 
-test('a client refuses two entities that would share their snapshots', async () => {
+test('an entity loads no snapshot of another `apply` or `initial`', async () => {
+  const world = await keysWorld();
+  await world.run(world.store.append('k', [100, 300], ANY));
+  const load = async (initial, apply) => {
+    const client = await anotherClient(world);
+    const options = { initial, apply, snapshots: { every: 1, schema: 1 } };
+    const loading = client.eventStore('e', { value: 'json' }).entity(options).load('k');
+    return (await world.run(loading.finally(() => client.close()))).state;
+  };
+  const [[, sum], [, count]] = folds;
+  expect([await load(0, sum), await load(0, count), await load(10, count)]).toEqual([400, 2, 12]);
+  expect(JSON.parse(await stored(world)).state).toBe(12);
+});
+
+test('a name must not be empty, and needs no schema', async () => {
   const { store } = await keysWorld();
-  const entity = (name, apply) =>
-    store.entity({ initial: 0, apply, snapshots: { name, every: 1, schema: 1 } });
-  entity('a', folds[0][1]);
-  entity('b', folds[1][1]);
-  expect(() => entity('a', folds[1][1])).toThrow('give each its own `snapshots.name`');
-  expect(() => entity('', folds[1][1])).toThrow('snapshots.name must have 1 to 100 characters');
+  const entity = (name) => store.entity({ ...listing, snapshots: { name, every: 1 } });
+  entity('a');
+  expect(() => entity('')).toThrow('snapshots.name must have 1 to 100 characters');
 });
 
 test('close waits for the snapshot of the last command', async () => {
@@ -108,10 +119,7 @@ test('a getter follows the state, and no snapshot freezes it', async () => {
   for (const _ of [1, 2, 3]) await run(carts.handle('k', ({ total }) => (total < 80 ? [30] : [])));
   expect((await run(carts.load('k'))).state.total).toBe(90);
   await pass(100);
-  expect(warnings()).toEqual([
-    expect.stringContaining('ignores its snapshots'),
-    'a snapshot could not be saved',
-  ]);
+  expect(warnings()).toEqual(['a snapshot could not be saved']);
 });
 
 test('a table of snapshots gets the size limit of its store', async () => {
@@ -129,10 +137,16 @@ test('a table of snapshots gets the size limit of its store', async () => {
   expect(found.map(({ entries }) => entries[0].value)).toEqual(Array(3).fill('3000000'));
 });
 
-test('two entities of one factory that have no names are warned of', async () => {
-  const { store, warnings } = await keysWorld();
-  const snapshots = { every: 1, schema: 1 };
-  for (const type of ['paid', 'refunded', 'sent'])
-    store.entity({ initial: 0, apply: (count, event) => count + (event === type), snapshots });
+test('entities of one factory that have no names share no snapshots', async () => {
+  const { store, run, pass, warnings } = await keysWorld();
+  await run(store.append('k', ['paid', 'paid', 'sent'], ANY));
+  const counts = [];
+  for (const type of ['paid', 'refunded', 'sent']) {
+    const apply = (count, event) => count + (event === type);
+    const entity = store.entity({ initial: 0, apply, snapshots: { every: 1, schema: 1 } });
+    counts.push((await run(entity.load('k'))).state);
+    await pass(100);
+  }
+  expect(counts).toEqual([2, 0, 1]);
   expect(warnings()).toEqual([expect.stringContaining('its own `snapshots.name`')]);
 });

@@ -1,23 +1,22 @@
-import { currentScopes } from '../env/async-scopes.ts';
-import type { Logger } from '../telemetry/logger.ts';
+import { type AsyncScope, currentScopes } from '../env/async-scopes.ts';
 import { closedError } from './errors.ts';
 
-const WARNING =
-  'a loop has ended with its client while its handler still runs; close the consumer or worker first, or its unfinished work may count as done';
+/** The call of a scope that would count as done if it returned now. */
+function openCall(scope: AsyncScope): unknown {
+  if (scope.committingCall !== undefined) return scope.committingCall();
+  return !scope.isOver && scope.isAborted === false ? scope : undefined;
+}
 
 /**
  * Loops end without an error when their client closes. A handler that has started one would then
  * return as if it had done its work. Call this where a loop starts, and call the result if the
  * client cuts it short.
  */
-export function loopGuard(logger: Logger): () => void {
+export function loopGuard(): () => void {
   const scopes = currentScopes();
-  const calls = scopes.map((scope) => scope.committingCall?.());
+  const calls = scopes.map(openCall);
   return () => {
-    if (calls.some((call, at) => call !== undefined && call === scopes[at]!.committingCall!()))
+    if (calls.some((call, at) => call !== undefined && call === openCall(scopes[at]!)))
       throw closedError('client');
-    // A client closes its own members and workers first, so this one belongs to another client.
-    if (scopes.some(({ isOver, isAborted }) => !isOver && isAborted === false))
-      logger.warn({}, WARNING);
   };
 }

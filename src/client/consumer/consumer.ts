@@ -90,7 +90,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, undefined> {
-    return this.guardedLoop(loopGuard(this.#deps.logger));
+    return this.guardedLoop(loopGuard());
   }
 
   /** For a replay, whose loop starts before that of its consumer. */
@@ -106,7 +106,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     return {
       [Symbol.asyncIterator]: () => {
         this.#begin();
-        const puller = new BatchPuller(this.#source(loopGuard(this.#deps.logger)), this.#decoder);
+        const puller = new BatchPuller(this.#source(loopGuard()), this.#decoder);
         return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.yielder);
       },
     };

@@ -15,7 +15,6 @@ type Item = AnyRecord | ConsumedBatch<unknown, unknown>;
 export class GroupLoop<T extends Item> implements Puller<T>, View, AsyncScope {
   readonly kind = 'in order';
   isOver = false;
-  readonly isAborted = false;
   readonly #driver: GroupDriver;
   readonly #items: Puller<T>;
   #inHand: Work | undefined;
@@ -46,6 +45,10 @@ export class GroupLoop<T extends Item> implements Puller<T>, View, AsyncScope {
     // The loop was left in the middle of an item.
     this.#putDown(false);
     this.#items.end(failure);
+  }
+
+  committingCall(): Work | undefined {
+    return this.#inHand;
   }
 
   onChange(): void {}

@@ -122,7 +122,7 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     const { onErase = () => {} } = options;
     if (typeof onErase !== 'function') throw argumentError('option `onErase` must be a function');
     const encoded = this.#topic.codec.key(key);
-    const cutShort = loopGuard(this.#topic.client.deps.logger);
+    const cutShort = loopGuard();
     for (let after = afterOf(options); ; ) {
       // A stale response can only lack the newest events, and the next poll brings them.
       const query = { after, stale: true, maxWaitMs: POLLS.waitMs };

@@ -69,7 +69,7 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
   ): AsyncGenerator<TableEntry<OutputOf<V>>, void, undefined> {
     onlyKnown('`watch`', options, { signal: true });
     const encoded = this.#topic.codec.key(key);
-    const cutShort = loopGuard(this.#topic.client.deps.logger);
+    const cutShort = loopGuard();
     for (let seen: Version | undefined; ; ) {
       const after = seen === 'none' ? undefined : seen;
       const query = seen === undefined ? {} : { after, maxWaitMs: POLLS.waitMs };

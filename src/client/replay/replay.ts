@@ -206,7 +206,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<K, V>, undefined> {
-    const cutShort = loopGuard(this.#deps.logger);
+    const cutShort = loopGuard();
     return this.#loop(() => this.#consumer.guardedLoop(cutShort));
   }
 

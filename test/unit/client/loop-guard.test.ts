@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { anotherClient, NO_RETENTION } from '../../support/client-world.ts';
 import { MemoryDatabase } from '../../support/memory-database.ts';
-import { groupWorld } from './group/group-world.ts';
+import { groupWorld, ways } from './group/group-world.ts';
 
 const outcomeOf = (call) =>
   call.then(
@@ -42,18 +42,18 @@ describe.each([
     expect([await run(Promise.all(outcomes)), warnings()]).toEqual([['ok', 'ok', 'ok'], []]);
   });
 
-  test.each([true, false])(
-    'with a warning only for a member of another client: %s',
-    async (isOther) => {
-      const world = await open();
-      const { client, run, sleep, loop, warnings } = world;
-      const owner = isOther ? await anotherClient(world) : client;
-      void outcomeOf(owner.consumer({ group: 'g', topics: ['t'], from: 'earliest' }).run(loop));
-      await run(sleep(5_000));
-      await run(client.close());
-      expect(warnings().some((text) => text.includes('its handler still runs'))).toBe(isOther);
-    },
-  );
+  test.each(ways)('and the record of another client is not committed: %s', async (_, read) => {
+    const world = await open();
+    const { client, run, sleep, loop } = world;
+    const other = await anotherClient(world);
+    const outcome = outcomeOf(read(other.consumer({ group: 'g', topics: ['t'] }), loop));
+    await run(sleep(5_000));
+    await run(client.close());
+    expect(await run(Promise.race([outcome, sleep(60_000)]))).toBe('CLOSED');
+    await run(other.close());
+    const { partitions } = await run((await anotherClient(world)).admin().describeGroup('g'));
+    expect(partitions.filter(({ offset }) => offset > 0)).toEqual([]);
+  });
 
   test('and its transaction is not committed', async () => {
     const { client, run, sleep, loop } = await open();

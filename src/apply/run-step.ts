@@ -23,11 +23,15 @@ export const withLine = <T>(step: Step, work: Promise<T>): Promise<T> =>
     throw new VarveError(cause.code, message, { retriable: cause.retriable });
   });
 
-/** @param call only the creations and changes of topics, and new queues, take `validateOnly` */
+/**
+ * @param call only the creations and changes of topics, and new queues, take `validateOnly`
+ * @param force confirms what the step loses
+ */
 export async function send(
   admin: Admin,
   step: Step,
   call: CallOptions & ValidateOption,
+  force = false,
 ): Promise<unknown> {
   const { name } = step;
   // The plan has warned of the holds that end.
@@ -37,7 +41,7 @@ export async function send(
     case 'configure-topic':
     case 'add-partitions':
     case 'change-replicas':
-      return await sendTopicStep(admin, step, call);
+      return await sendTopicStep(admin, step, call, force);
     case 'delete-topic':
       return await admin.deleteTopic(name, call);
     case 'create-queue':
@@ -45,7 +49,7 @@ export async function send(
     case 'change-queue':
       return await changeQueue(admin, step, call);
     case 'delete-queue':
-      return await admin.deleteQueue(name, call);
+      return await admin.deleteQueue(name, { ...call, force });
     case 'create-acl':
       return await admin.grant(grantOf(step.acl)!, quietly);
     case 'delete-acl':

@@ -144,7 +144,14 @@ export type {
   TransactionListing,
   TransactionMethods,
 } from './api/admin-transactions.ts';
-export type { CallOptions, CloseOptions, Outcome, Running, ValidateOption } from './api/calls.ts';
+export type {
+  CallOptions,
+  CloseOptions,
+  ForceOption,
+  Outcome,
+  Running,
+  ValidateOption,
+} from './api/calls.ts';
 export type { Client, ClientAuth, ClientOptions, ClientTls, ConnectOptions } from './api/client.ts';
 export type {
   Consumer,

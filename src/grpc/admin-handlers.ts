@@ -94,13 +94,14 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
           );
     return { topics, brokers: inService(cluster), clusterId: cluster.clusterId };
   },
-  async createTopics({ topics, validateOnly }, broker) {
+  async createTopics({ topics, validateOnly, force }, broker) {
     // In a proto3 message "not given" is 0; the use case says -1, as Kafka does.
     const wanted = topics.map((topic) => ({
       name: topic.name,
       partitionCount: topic.partitionCount || -1,
       replicationFactor: topic.replicationFactor || -1,
       configs: topic.configs,
+      ...(force && { force }),
     }));
     const created = await broker.createTopics(wanted, validateOnly);
     return {
@@ -132,8 +133,10 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
   purgeTopics: async ({ topics }, broker) => ({
     topics: await broker.purgeDeletedTopics(topics),
   }),
-  createPartitions: async ({ topics, validateOnly }, broker) => ({
-    topics: outcomes(await broker.createPartitions(topics, validateOnly)),
+  createPartitions: async ({ topics, validateOnly, force }, broker) => ({
+    topics: outcomes(
+      await broker.createPartitions(topics, validateOnly, force ? 'all' : undefined),
+    ),
   }),
 
   describeConfigs: ({ topics, keys }, broker) => ({

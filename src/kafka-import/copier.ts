@@ -213,7 +213,7 @@ export class Copier {
   async #addPartitions(name: string, totalCount: number): Promise<void> {
     const { client, limits } = this.#deps.cluster;
     const [outcome] = await outcomesOf(
-      client.admin().createPartitions([{ name, totalCount }], limits),
+      client.admin().createPartitions([{ name, totalCount }], { ...limits, force: true }),
     );
     // Another run, or an earlier attempt, may have added them.
     if (outcome!.error && outcome!.error.code !== 'INVALID_PARTITIONS') throw outcome!.error;

@@ -22,17 +22,6 @@ export const impactOfDeletingDeadLetters = ({ name, deadLetters }: QueueSettings
   deletes: true,
 });
 
-export const impactsOfAddingPartitions = (
-  topic: string,
-  queues: readonly QueueSettings[],
-): Impact[] =>
-  queues
-    .filter(({ order, topics }) => order === 'key' && topics.includes(topic))
-    .map(({ name }) => ({
-      text: `keys of ${topic} move to other partitions, so queue ${name} may run their new jobs before their older ones. To keep the order, stop the producers and let the queue finish first`,
-      deletes: false,
-    }));
-
 /** For a copy that begins in an existing store. A new queue may well want all its events. */
 export const impactsOfFilling = (
   from: string,

@@ -50,3 +50,19 @@ export async function* groupsThatFollowCopies(
     }
   }
 }
+
+/** For more partitions. A topic often grows because of a backlog, so this needs no confirmation. */
+export async function laggingGroupImpacts(
+  admin: Admin,
+  topic: string,
+  call: CallOptions,
+): Promise<Impact[]> {
+  const impacts: Impact[] = [];
+  for await (const { groupId, partitions } of groupsThatFollowCopies(admin, call))
+    if (partitions.some((each) => each.topic === topic && each.lag > 0))
+      impacts.push({
+        text: `keys of ${topic} move to other partitions, so group ${groupId}, which lags, may get their new records before their older ones`,
+        deletes: false,
+      });
+  return impacts;
+}

@@ -1,15 +1,16 @@
 import { BRIEFLY, orNothing } from '../client/admin/briefly.ts';
 import { outcomesOf } from '../client/admin/failed-items.ts';
 import type { Admin } from '../client/api/admin.ts';
-import type { QueueSettings } from '../client/api/admin-queues.ts';
 import type { CreatedTopic } from '../client/api/admin-topics.ts';
 import type { CallOptions, Outcome, ValidateOption } from '../client/api/calls.ts';
+import { VarveError } from '../client/errors.ts';
+import { lossIn } from '../model/confirmation.ts';
 import { DEDUPLICATION_WINDOW } from '../model/deduplication.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import { type Asking, moveImpacts, tierImpacts, topicSettingImpacts } from './assess-impact.ts';
 import { impactsOfCompression } from './compression-impact.ts';
 import type { Impact } from './impact.ts';
-import { impactsOfAddingPartitions } from './queue-impact.ts';
+import { laggingGroupImpacts } from './reader-impact.ts';
 
 type Settings = Readonly<Record<string, string>>;
 
@@ -40,6 +41,8 @@ export interface TopicPlan {
   /** What the steps would make. */
   readonly preview: TopicOutcome;
   readonly impacts: readonly Impact[];
+  /** Those of the impacts for which the cluster demands a confirmation. `run` gives it. */
+  readonly losses: readonly Impact[];
   /** `advice` is what only a topic that exists can tell, and nobody needs to confirm. */
   run(): Promise<TopicOutcome & { readonly advice: readonly Impact[] }>;
 }
@@ -48,8 +51,6 @@ export interface TopicPlan {
 export interface TopicPlanOptions {
   /** Makes and validates the changes, if that is not `asking.admin`. */
   readonly admin?: Admin;
-  /** All queues, if the caller has them. Otherwise a failure to list them costs their warnings. */
-  readonly queues?: readonly QueueSettings[];
   /** Throws if some of the partitions of a step have failed. By default the first error. */
   readonly checkMoves?: (moves: readonly Outcome<unknown>[]) => unknown;
 }
@@ -61,27 +62,32 @@ export interface TopicPlanOptions {
 export async function planTopicSteps(
   asking: Asking,
   wanted: readonly TopicStep[],
-  { admin = asking.admin, queues, checkMoves }: TopicPlanOptions = {},
+  { admin = asking.admin, checkMoves }: TopicPlanOptions = {},
 ): Promise<TopicPlan> {
   const steps = inOrder(wanted);
   const call = { ...(asking.signal && { signal: asking.signal }) };
-  const sendAll = async (validateOnly: boolean): Promise<TopicOutcome> => {
-    const outcome = {};
-    for (const step of steps)
-      Object.assign(
-        outcome,
-        await sendTopicStep(admin, step, { ...call, validateOnly }, checkMoves),
-      );
-    return outcome;
-  };
-  const preview = await sendAll(true);
-  const impacts: Impact[] = [];
-  for (const step of steps) impacts.push(...(await impactsOf(asking, step, preview, queues)));
+  const losses = new Map<TopicStep, Impact>();
+  const send = (step: TopicStep, validateOnly: boolean): Promise<TopicOutcome> =>
+    sendTopicStep(admin, step, { ...call, validateOnly }, losses.has(step), checkMoves);
+  const preview = {};
+  for (const step of steps) {
+    const outcome = await send(step, true).catch((error: unknown) => {
+      const text = VarveError.is(error) ? lossIn(error.message) : undefined;
+      if (text === undefined) throw error;
+      losses.set(step, { text, deletes: true });
+      return send(step, true);
+    });
+    Object.assign(preview, outcome);
+  }
+  const impacts = [...losses.values()];
+  for (const step of steps) impacts.push(...(await impactsOf(asking, step, preview)));
   return {
     preview,
     impacts,
+    losses: [...losses.values()],
     async run() {
-      const outcome = await sendAll(false);
+      const outcome = {};
+      for (const step of steps) Object.assign(outcome, await send(step, false));
       const created = steps.find((step) => step.action === 'create-topic');
       return {
         ...outcome,
@@ -119,6 +125,7 @@ export async function sendTopicStep(
   admin: Admin,
   step: TopicStep,
   call: CallOptions & ValidateOption,
+  force: boolean,
   checkMoves: TopicPlanOptions['checkMoves'] = succeeded,
 ): Promise<TopicOutcome> {
   const { name } = step;
@@ -126,13 +133,13 @@ export async function sendTopicStep(
     case 'create-topic': {
       const { partitionCount = 0, replicationFactor = 0, set: configs } = step;
       const spec = { name, partitionCount, replicationFactor, configs };
-      return { created: await admin.createTopic(spec, call) };
+      return { created: await admin.createTopic(spec, { ...call, force }) };
     }
     case 'configure-topic':
       await admin.alterConfigs([{ name, set: step.set, unset: step.unset }], call);
       return {};
     case 'add-partitions':
-      await admin.createPartitions([{ name, totalCount: step.to }], call);
+      await admin.createPartitions([{ name, totalCount: step.to }], { ...call, force });
       return {};
     case 'change-replicas': {
       const topics = [{ topic: name, replicationFactor: step.to }];
@@ -147,7 +154,6 @@ async function impactsOf(
   asking: Asking,
   step: TopicStep,
   { moves = [] }: TopicOutcome,
-  queues: TopicPlanOptions['queues'],
 ): Promise<Impact[]> {
   const { name } = step;
   switch (step.action) {
@@ -157,8 +163,7 @@ async function impactsOf(
       return await topicSettingImpacts(asking, name, step);
     case 'add-partitions': {
       const limits = { ...BRIEFLY, ...(asking.signal && { signal: asking.signal }) };
-      const all = queues ?? (await orNothing(asking.admin.listQueues(limits)));
-      return impactsOfAddingPartitions(name, all ?? []);
+      return (await orNothing(laggingGroupImpacts(asking.admin, name, limits))) ?? [];
     }
     case 'change-replicas':
       return await moveImpacts(asking, moves);

@@ -44,7 +44,7 @@ test('a lost partition of a store or table is not recreated, and nothing old mat
     const refused = await run(`partition recreate ${topic} 0 --yes`);
     expect(refused).toMatchObject({ code: 4, stderr: expect.stringContaining('delete the topic') });
     expect((await run(`topic delete ${topic} --yes`)).code).toBe(0);
-    expect((await run(`${kind} create ${topic} --replication-factor 2`)).code).toBe(0);
+    expect((await run(`${kind} create ${topic} --replication-factor 2 --yes`)).code).toBe(0);
   }
   await open().append('k', ['new', 'new'], ANY);
   await client.table('t', { value: 'json' }).put('gone', 'new');

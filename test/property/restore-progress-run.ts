@@ -97,7 +97,8 @@ export class RestoreProgressRun {
   /** It replaces a queue of that name. */
   async #createQueue(name: string): Promise<void> {
     const { run, admin } = this.#world;
-    if (this.#work.has(`queue ${name}` as Reader)) await run(admin.deleteQueue(name));
+    if (this.#work.has(`queue ${name}` as Reader))
+      await run(admin.deleteQueue(name, { force: true }));
     const backoff = { firstMs: BACKOFF_MS, maxMs: BACKOFF_MS };
     const order = name === 'keyed' ? 'key' : 'none';
     await run(admin.createQueue(name, { topics: ['t'], order, backoff, attempts: 100 }));

@@ -73,7 +73,9 @@ export class OperatedCluster {
   }
 
   async growTopic(name: string, totalCount: number): Promise<void> {
-    await this.#change(this.#operator.admin().createPartitions([{ name, totalCount }]));
+    await this.#change(
+      this.#operator.admin().createPartitions([{ name, totalCount }], { force: true }),
+    );
   }
 
   /** Moves a partition to these nodes, and waits until they all have it. */

@@ -18,7 +18,7 @@ export async function validate(cluster: Cluster, plan: Plan): Promise<void> {
     if (changedConfigs?.length === 0) return;
     const [outcome] =
       changedConfigs === undefined
-        ? await outcomesOf(admin.createTopics([spec], call))
+        ? await outcomesOf(admin.createTopics([spec], { ...call, force: true }))
         : await outcomesOf(admin.alterConfigs([changesOf(topic)], call));
     if (outcome!.error !== undefined) unlessDenied(outcome!.error);
   });

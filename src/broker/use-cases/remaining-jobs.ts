@@ -1,13 +1,19 @@
-import { topicByName } from '../../metadata/image.ts';
+import { metadataLevel, topicByName } from '../../metadata/image.ts';
+import { jobTopicsOf, redriveTopicOf } from '../../metadata/queues.ts';
+import { unconfirmed } from '../../model/confirmation.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
+import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
+import { partitionName } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
+import { errorOf } from '../../model/refusal.ts';
+import { describeAtLeaders } from '../share/queue-leaders.ts';
 import type { Context } from './use-case.ts';
 
 /**
  * Asks the leaders whether a queue may stop reading these topics.
  *
- * @throws ApiError POLICY_VIOLATION if one has unfinished jobs, and a retriable one if that is not
- *   known
+ * @throws ApiError here and below: POLICY_VIOLATION if there are unfinished jobs, and a retriable
+ *   one if that is not known
  */
 export async function checkNoJobsIn(
   context: Context,
@@ -15,11 +21,9 @@ export async function checkNoJobsIn(
   topics: readonly string[],
 ): Promise<void> {
   const advice = 'to give them up, pass dropJobs (--drop-jobs)';
-  for (const { topic, loaded, isComplete } of await describeJobs(context, name, topics)) {
-    const count = loaded.reduce(
-      (sum, { waiting, running, retrying, dying }) => sum + waiting + running + retrying + dying,
-      0,
-    );
+  const described = await describeJobs(context, name);
+  for (const topic of topics) {
+    const { count, isComplete } = described([topic]);
     if (count > 0) {
       const detail = `queue ${name} has ${counted(count, 'unfinished job')} in topic ${topic}; let its workers finish them first, or, ${advice}`;
       throw new ApiError(Errors.POLICY_VIOLATION, detail);
@@ -31,23 +35,52 @@ export async function checkNoJobsIn(
   }
 }
 
-/** What the leaders know of the jobs in each of these topics that the queue reads. */
-async function describeJobs(
+/** Asks the leaders whether a queue may be deleted. */
+export async function checkNoJobs(context: Context, name: string): Promise<void> {
+  const { controller, metadata, queues } = context;
+  if (metadataLevel(metadata.image) < KEPT_JOBS_LEVEL) return;
+  // This broker may not have heard of the queue yet, or of a topic that it has got.
+  await queues.service.reachMetadata({ position: await controller.currentPosition() });
+  const queue = metadata.image.queues.get(name);
+  if (queue === undefined) return;
+  const described = await describeJobs(context, name);
+  const { count, isComplete } = described(jobTopicsOf(queue));
+  if (count > 0) {
+    const redriven = described([redriveTopicOf(name)]).count;
+    const copies =
+      redriven > 0 ? `, of which ${redriven} are redriven and may have no other copy` : '';
+    const loss = `queue ${name} has ${counted(count, 'unfinished job')}${copies}; let its workers finish them first`;
+    throw errorOf(unconfirmed(loss));
+  }
+  if (isComplete) return;
+  const loss = `queue ${name} may have unfinished jobs, as no leader has loaded some of its partitions`;
+  throw new ApiError(Errors.LEADER_NOT_AVAILABLE, unconfirmed(loss).detail);
+}
+
+export interface JobCount {
+  readonly count: number;
+  /** False if no leader has told of some partition. */
+  readonly isComplete: boolean;
+}
+
+/** Asks the leaders, and gives a function that counts the unfinished jobs in some topics. */
+export async function describeJobs(
   { metadata: { image }, queues }: Context,
   name: string,
-  topics: readonly string[],
-) {
-  const read = (image.queues.get(name)?.topics ?? [])
-    .filter((topic) => topics.includes(topic))
-    .flatMap((topic) => topicByName(image, topic) ?? []);
-  const leaders = read.flatMap(({ partitions }) => partitions.flatMap((each) => each.leader ?? []));
-  const responses = await Promise.all(
-    Array.from(new Set(leaders), (id) => queues.peerAt(id).describeLedQueue({ name })),
-  );
-  const described = responses.flatMap(({ partitions }) => partitions);
-  return read.map(({ name: topic, partitions }) => {
-    const loaded = described.filter((each) => each.topic === topic && each.startOffset >= 0);
-    const isComplete = new Set(loaded.map(({ partition }) => partition)).size >= partitions.length;
-    return { topic, loaded, isComplete };
-  });
+): Promise<(topics: readonly string[]) => JobCount> {
+  const queue = image.queues.get(name);
+  if (queue === undefined) return () => ({ count: 0, isComplete: true });
+  const { partitions } = await describeAtLeaders(image, queue, queues);
+  return (topics) => {
+    const read = jobTopicsOf(queue).filter((topic) => topics.includes(topic));
+    const loaded = partitions.filter((each) => read.includes(each.topic) && each.startOffset >= 0);
+    const all = read.flatMap((topic) => topicByName(image, topic)?.partitions ?? []);
+    return {
+      count: loaded.reduce(
+        (sum, each) => sum + each.waiting + each.running + each.retrying + each.dying,
+        0,
+      ),
+      isComplete: new Set(loaded.map(partitionName)).size >= all.length,
+    };
+  };
 }

@@ -24,6 +24,7 @@ import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { activeCompression } from '../../model/topic-compression.ts';
 import type { Change } from '../access/changes.ts';
 import { type MutationQuota, mutationQuota } from '../access/mutation-quota.ts';
+import { addPartitions, type Confirmed } from './add-partitions.ts';
 import { purgeInUse } from './purge-in-use.ts';
 import { RemainingCopies } from './remaining-copies.ts';
 import { onCluster, onTopic, onTopicWithId, toCreate } from './rights.ts';
@@ -75,6 +76,7 @@ export interface TopicUseCases {
   createPartitions(
     topics: readonly NewPartitions[],
     validateOnly: boolean,
+    confirmed?: Confirmed,
   ): Promise<ChangedTopic[]>;
 }
 
@@ -205,7 +207,7 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
       validateOnly
         ? []
         : topics.map(({ name, totalCount }) => ({ topic: name, partitions: totalCount })),
-    run(context, topics, validateOnly) {
+    run(context, topics, validateOnly, confirmed) {
       const quota = mutationQuota(context, validateOnly);
       const { image } = context.metadata;
       const added = ({ name, totalCount }: NewPartitions): number =>
@@ -214,7 +216,7 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
         topics,
         (topic) => refusalOf(context, [onTopic('Alter', topic.name)]) ?? quota.take(added(topic)),
         (error, { name }): ChangedTopic => ({ name, error }),
-        (allowed) => context.controller.createPartitions(allowed, validateOnly, context.caller),
+        (allowed) => addPartitions(context, allowed, validateOnly, confirmed),
       );
       return quota.settle(changed, (results) => sumOfDone(results, (at) => added(topics[at]!)));
     },

@@ -11,6 +11,7 @@ import type { CommandContext } from '../command-context.ts';
 import { formatColumns } from '../output/columns.ts';
 import { formatCount } from '../output/progress.ts';
 import { showOrWatch } from '../output/watch.ts';
+import { confirm, confirming } from '../warnings/confirm.ts';
 import { askingOf, warnOfImpact } from '../warnings/warn-of-impact.ts';
 import { addDeadLetters } from './queue-dead-letters.ts';
 import { addJobs } from './queue-jobs.ts';
@@ -82,12 +83,15 @@ export function addQueue(program: Command, context: CommandContext): void {
     .command('delete')
     .description('delete a queue; its topics and dead letters stay')
     .argument('<NAME>')
-    .option('--yes', 'do not wait after a warning');
+    .option('--yes', 'give up its unfinished jobs');
   addAdminOptions(remove).action((name, options) =>
     withAdmin(context, options, async (admin, call) => {
       const impacts = await queueDeletionImpacts(askingOf(admin, context), name);
-      const warned = await warnOfImpact(impacts, options, context);
-      await admin.deleteQueue(name, call);
+      const losesJobs = impacts.some(({ deletes }) => deletes);
+      const confirmed = { yes: options.yes || losesJobs };
+      const warned = await warnOfImpact(impacts, confirmed, context);
+      if (losesJobs) await confirm(options, context);
+      await confirming(confirmed, context, (force) => admin.deleteQueue(name, { ...call, force }));
       return { json: { name, ...warned }, text: `deleted ${name}\n` };
     }).catch(explainUnknown(name)),
   );

@@ -12,7 +12,7 @@ import type {
 } from '../api/admin-topics.ts';
 import type { CallOptions, Outcome } from '../api/calls.ts';
 import { argumentError, VarveError } from '../errors.ts';
-import { onlyKnown, topicName } from '../options.ts';
+import { forceOf, onlyKnown, topicName } from '../options.ts';
 import { type AdminCalls, asText, topicOutcome } from './admin-calls.ts';
 import { BRIEFLY, orNothing } from './briefly.ts';
 import { replacedHistories } from './replaced-histories.ts';
@@ -24,11 +24,11 @@ const topicNames = {
   configs: true,
 } as const;
 
-const keyedNames = ['partitionCount', 'replicationFactor', 'configs'];
+const keyedNames = ['partitionCount', 'replicationFactor', 'configs', 'force'];
 
 export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
-  /** A service that creates its topic at each start cannot tell what it has got. */
-  async function warnAtStart(
+  /** A service that creates its topic at each start cannot tell what it has got, nor protect it. */
+  async function afterDeclaring(
     name: string,
     isNew: boolean,
     { configs, signal }: KeyedTopicOptions,
@@ -43,7 +43,11 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
       (await orNothing(admin.describeConfigs([name], { ...limits, keys: [key] }))) ?? [];
     if (found === undefined || found.error !== undefined) return;
     if (found.entries.some((entry) => entry.name === key && entry.value === 'true')) return;
-    const text = `${name} exists without ${key}, and keeps its settings; run "varve topic alter ${name} --config ${key}=true"`;
+    // A service that may not change settings must still start.
+    const change = { name, set: { [key]: 'true' } };
+    const [changed] = (await orNothing(admin.alterConfigs([change], limits))) ?? [];
+    if (changed !== undefined && changed.error === undefined) return;
+    const text = `${name} exists without ${key}, and this client could not set it; run "varve topic alter ${name} --config ${key}=true"`;
     calls.logger.warn({}, text);
   }
 
@@ -56,13 +60,19 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
     kind: string,
     options: KeyedTopicOptions,
   ): Promise<{ topic: CreatedTopic; configs: NonNullable<TopicSpec['configs']>; isNew: boolean }> {
-    const { partitionCount = 1, replicationFactor = 0, configs = {}, ...call } = options;
+    const {
+      partitionCount = 1,
+      replicationFactor = 0,
+      configs = {},
+      force = false,
+      ...call
+    } = options;
     if ((configs['key.index'] ?? kind) !== kind)
       throw argumentError(`this call sets key.index=${kind}; leave it out of \`configs\``);
     const spec = { name, partitionCount, replicationFactor };
     const [outcome] = await admin.createTopics(
       [{ ...spec, configs: { ...configs, 'key.index': kind } }],
-      call,
+      { ...call, force },
     );
     if (outcome!.error?.code !== 'TOPIC_ALREADY_EXISTS')
       return { topic: only([outcome!]), configs, isNew: true };
@@ -106,8 +116,8 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
 
   return {
     async createTopics(topics, options = {}) {
-      calls.check('createTopics', options, 'validateOnly', 'ifNotExists');
-      const { ifNotExists = false, validateOnly: _, ...ofCall } = options;
+      calls.check('createTopics', options, 'validateOnly', 'ifNotExists', 'force');
+      const { ifNotExists = false, validateOnly: _, force: __, ...ofCall } = options;
       if (typeof ifNotExists !== 'boolean')
         throw argumentError('`ifNotExists` must be true or false');
       for (const topic of topics) onlyKnown('a new topic', topic, topicNames);
@@ -119,6 +129,7 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
           configs: asText(configs),
         })),
         validateOnly: options.validateOnly ?? false,
+        force: forceOf(options),
       };
       const call = (some: typeof request.topics, limits: CallOptions) =>
         calls.call(adminMethods.createTopics, { ...request, topics: some }, limits);
@@ -134,7 +145,7 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
       calls.check('createEventStore', options, ...keyedNames, 'snapshots');
       const { snapshots = false, ...ofEvents } = options;
       const { topic, configs, isNew } = await createKeyed(name, 'events', ofEvents);
-      await warnAtStart(name, isNew, options);
+      await afterDeclaring(name, isNew, options);
       if (!snapshots) return topic;
       const { signal, timeoutMs } = ofEvents;
       const call = { ...(signal && { signal }), ...(timeoutMs && { timeoutMs }) };
@@ -159,7 +170,7 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
     async createTable(name, options = {}) {
       calls.check('createTable', options, ...keyedNames);
       const { topic, isNew } = await createKeyed(name, 'table', options);
-      await warnAtStart(name, isNew, options);
+      await afterDeclaring(name, isNew, options);
       return topic;
     },
 
@@ -218,10 +229,11 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
     },
 
     async createPartitions(topics, options = {}) {
-      calls.check('createPartitions', options, 'validateOnly');
+      calls.check('createPartitions', options, 'validateOnly', 'force');
+      const force = forceOf(options);
       const { validateOnly = false } = options;
       const call = (some: typeof topics, limits: CallOptions) =>
-        calls.call(adminMethods.createPartitions, { topics: some, validateOnly }, limits);
+        calls.call(adminMethods.createPartitions, { topics: some, validateOnly, force }, limits);
       return (await calls.withinQuota(topics, call, options)).map(topicOutcome);
     },
   };

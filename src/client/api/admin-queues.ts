@@ -1,6 +1,6 @@
 import type { TopicPartition } from '../../model/ids.ts';
 import type { RecordHeader } from '../../records/record.ts';
-import type { CallOptions, ValidateOption } from './calls.ts';
+import type { CallOptions, ForceOption, ValidateOption } from './calls.ts';
 import type { StartPosition, TopicChoice } from './consumer.ts';
 
 /** Which records are jobs. All its conditions must hold, and one item of a list is enough. */
@@ -358,7 +358,7 @@ export interface QueueMethods {
 
   /**
    * Deletes a queue, and forgets which of its jobs are finished. Its topics and its dead letters
-   * stay.
+   * stay. Unfinished jobs need `force`.
    */
-  deleteQueue(name: string, options?: CallOptions): Promise<void>;
+  deleteQueue(name: string, options?: CallOptions & ForceOption): Promise<void>;
 }

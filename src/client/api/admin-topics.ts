@@ -1,7 +1,7 @@
-import type { CallOptions, Outcome, ValidateOption } from './calls.ts';
+import type { CallOptions, ForceOption, Outcome, ValidateOption } from './calls.ts';
 
 /** Options of `createTopic` and `createTopics`. */
-export interface CreateTopicOptions extends CallOptions, ValidateOption {
+export interface CreateTopicOptions extends CallOptions, ForceOption, ValidateOption {
   /**
    * True: a topic that exists is not an error. It keeps its partitions and settings, and the result
    * describes it as it is. False by default.
@@ -39,7 +39,7 @@ export interface TopicSpec {
  * An event store or a table to create. It has one partition unless `partitionCount` says otherwise,
  * and cannot get more later.
  */
-export interface KeyedTopicOptions extends Omit<TopicSpec, 'name'>, CallOptions {}
+export interface KeyedTopicOptions extends Omit<TopicSpec, 'name'>, CallOptions, ForceOption {}
 
 /** Options of `Admin.createEventStore`. */
 export interface EventStoreOptions extends KeyedTopicOptions {
@@ -183,7 +183,9 @@ export interface TopicMethods {
 
   /**
    * Creates a topic for `client.table`, unless it exists. Fails with TOPIC_ALREADY_EXISTS if it is
-   * of another kind, or has another `partitionCount` than the given one.
+   * of another kind, or has another `partitionCount` than the given one. While a deleted store or
+   * table of this name can be undeleted, it needs `force`. One that exists keeps its settings, but
+   * gets a `deletion.protection` that `configs` turns on.
    */
   createTable(name: string, options?: KeyedTopicOptions): Promise<CreatedTopic>;
 
@@ -252,9 +254,11 @@ export interface TopicMethods {
   /**
    * Raises the number of partitions to `totalCount`. Records stay where they are, so later records
    * of a key may go to another partition. A count that is not higher gets INVALID_PARTITIONS.
+   * A compacted topic with records needs `force`, and so does one in which a queue with key order
+   * has unfinished jobs.
    */
   createPartitions(
     topics: readonly { readonly name: string; readonly totalCount: number }[],
-    options?: CallOptions & ValidateOption,
+    options?: CallOptions & ForceOption & ValidateOption,
   ): Promise<Outcome<{ readonly name: string }>[]>;
 }

@@ -20,6 +20,12 @@ export interface ValidateOption {
   readonly validateOnly?: boolean;
 }
 
+/** The option of calls that can lose something as a side effect. */
+export interface ForceOption {
+  /** True confirms the loss. Otherwise the call fails with POLICY_VIOLATION, and names it. */
+  readonly force?: boolean;
+}
+
 /** Options of `close`. */
 export interface CloseOptions {
   /** Gives up waiting for handlers, and for records that are not yet stored: those fail. */

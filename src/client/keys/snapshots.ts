@@ -228,6 +228,7 @@ async function isTable({ name, client }: KeyedTopic, options: CallOptions): Prom
     {
       topics: [{ name, partitionCount: 1, replicationFactor: 1, configs: {} }],
       validateOnly: true,
+      force: false,
     },
     { timeoutMs, signal, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS },
   );

@@ -45,6 +45,7 @@ export const toNewTopic = (topic: NewTopic): messages.NewTopic => ({
     ? { listed: toConfigList(topic.configs) }
     : { keyed: toConfigList(textsOf(topic.configs)) }),
   replicaAssignments: topic.replicaAssignments ?? [],
+  force: topic.force,
 });
 
 export const fromNewTopic = (topic: messages.NewTopic): NewTopic => ({
@@ -58,6 +59,7 @@ export const fromNewTopic = (topic: messages.NewTopic): NewTopic => ({
   ...(topic.replicaAssignments.length === 0
     ? {}
     : { replicaAssignments: topic.replicaAssignments }),
+  ...(topic.force && { force: true }),
 });
 
 export const toCreatedTopic = ({ error, ...topic }: CreatedTopic): messages.CreatedTopic => ({

@@ -1,4 +1,13 @@
+import {
+  deletedTopics,
+  type MetadataImage,
+  metadataLevel,
+  topicByName,
+} from '../../metadata/image.ts';
+import { unconfirmed } from '../../model/confirmation.ts';
+import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
+import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { keyedKind, kindDefaults } from '../../model/topic-kinds.ts';
 import type { WantedConfigs } from '../settings/config-changes.ts';
 
@@ -23,6 +32,24 @@ type Configs = ReadonlyMap<string, string>;
 
 export const hasVersions = (configs: Configs): boolean =>
   keyedKind(configs.get(KEY_INDEX)) !== undefined;
+
+/** A service creates its store at each start, and would take an empty one for the deleted one. */
+export function checkNoHistory(image: MetadataImage, name: string): Refusal | null {
+  if (metadataLevel(image) < KEPT_JOBS_LEVEL) return null;
+  // Snapshots only save time.
+  const store = topicByName(image, name.slice(0, name.lastIndexOf('.')));
+  if (store?.configs.get(KEY_INDEX) === 'events' && snapshotTableOf(store.name) === name)
+    return null;
+  // One without any time was purged on request, and only waits for its dead letters.
+  const hasHistory = deletedTopics(image).some(
+    ({ deletion, configs }) =>
+      deletion.name === name && deletion.purgeAtMs > deletion.deletedAtMs && hasVersions(configs),
+  );
+  if (!hasHistory) return null;
+  return unconfirmed(
+    `${name} was deleted, and a new one would start without its records. "varve topic undelete ${name}" brings them back, and "varve topic purge ${name}" frees the name`,
+  );
+}
 
 /** Why a topic with these settings must not get the wanted ones; null if it may. */
 export function checkKeyedConfigs(configs: Configs, wanted: WantedConfigs): Refusal | null {

@@ -39,7 +39,8 @@ export const createPartitions: Api = api(
       {
         items: wanted,
         quotaErrorSince: 3,
-        run: (some) => context.broker.createPartitions(some, validateOnly),
+        // Kafka's tools cannot confirm, and Kafka lets a compacted topic grow.
+        run: (some) => context.broker.createPartitions(some, validateOnly, 'compaction'),
         failed: ({ name }, error): ChangedTopic => ({ name, error }),
       },
       context,

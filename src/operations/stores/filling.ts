@@ -29,7 +29,10 @@ export async function createTarget(
 ): Promise<Store> {
   const own = { 'key.index': 'events', [COPY_SOURCE]: sourceId, [COPY_INCOMPLETE]: 'true' };
   const spec = { name, partitionCount, replicationFactor, configs: { ...configs, ...own } };
-  await deps.client.admin().createTopic(spec, { ifNotExists: true, signal: deps.signal });
+  // It gets a history before any application sees it, so it may replace a deleted store.
+  await deps.client
+    .admin()
+    .createTopic(spec, { ifNotExists: true, force: true, signal: deps.signal });
   return await openStore(deps, name);
 }
 

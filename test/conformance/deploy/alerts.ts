@@ -194,7 +194,7 @@ export const alertSuite: Suite<Scene> = {
       await expectAlerts(scene, named('FallingBehind', 'JobOld', 'HeldUp', 'HoldsRetention'));
       await admin.pauseQueue('q');
       await expectAlerts(scene, named('Paused'));
-      await admin.deleteQueue('q');
+      await admin.deleteQueue('q', { force: true });
     },
     'more postponed jobs than fit into memory': async (scene) => {
       const { client } = scene;
@@ -205,7 +205,7 @@ export const alertSuite: Suite<Scene> = {
       const working = queue.run({ concurrency: 500 }, (job) => job.retry({ delayMs: 3_600_000 }));
       await expectAlerts(scene, ['VarveMemoryLow']);
       await Promise.all([queue.close(), working]);
-      await client.admin().deleteQueue('many');
+      await client.admin().deleteQueue('many', { force: true });
     },
     'records that are too large': async (scene) => {
       await expectAlerts(scene, ['VarveProduceErrors'], () => sendTooLarge(scene));

@@ -45,7 +45,9 @@ export class TopicOwner {
   async addPartitions(totalCount: number): Promise<void> {
     const change = { name: this.topic.name, totalCount };
     await this.#change(['INVALID_PARTITIONS'], async (options) => {
-      const [outcome] = await this.#client.admin().createPartitions([change], options);
+      const [outcome] = await this.#client
+        .admin()
+        .createPartitions([change], { ...options, force: true });
       if (outcome!.error !== undefined) throw outcome!.error;
     });
     this.#facts = { ...this.#facts!, partitionCount: totalCount };

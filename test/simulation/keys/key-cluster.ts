@@ -61,7 +61,7 @@ export class KeyCluster {
   async createTopic(): Promise<void> {
     const { name, configs } = this.topic;
     const topic = { name, configs, partitionCount: 1, replicationFactor: 3 };
-    await this.cluster.run(this.client.admin().createTopic(topic));
+    await this.cluster.run(this.client.admin().createTopic(topic, { force: true }));
     await this.lead(1);
   }
 

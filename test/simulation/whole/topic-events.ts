@@ -45,8 +45,13 @@ function ensure(company: Company, name: Name): Promise<void> {
     const admin = client.admin();
     const partitionCount = company.storePartitions;
     if (name === CUSTOMERS)
-      return admin.createEventStore(name, { snapshots: true, partitionCount, configs: tiers });
-    if (name === PRICES) return admin.createTable(name);
+      return admin.createEventStore(name, {
+        snapshots: true,
+        partitionCount,
+        configs: tiers,
+        force: true,
+      });
+    if (name === PRICES) return admin.createTable(name, { force: true });
     return admin.createTopic({
       name,
       configs: { ...CONFIGS[name], ...tiers, ...window, ...codec },
@@ -110,7 +115,8 @@ export async function addPartition(company: Company, topic: Topic): Promise<void
   const grow = () =>
     company.change(
       'shop',
-      (client) => client.admin().createPartitions([{ name, totalCount }]).then(allDone),
+      (client) =>
+        client.admin().createPartitions([{ name, totalCount }], { force: true }).then(allDone),
       'INVALID_PARTITIONS',
     );
   await (company.drawsCaller(0.8) ? sendAround(company, topic, grow) : grow());

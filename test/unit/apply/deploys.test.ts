@@ -74,10 +74,11 @@ test('only prune narrows a filter', async () => {
   expect(await keys()).toEqual(['a']);
 });
 
-test('more partitions under an ordered queue are a warning', async () => {
-  const { run, admin } = await queueWorld({ order: 'key' });
+test('more partitions under unfinished jobs in key order are a warning', async () => {
+  const { run, admin, send } = await queueWorld({ order: 'key' });
+  await send([1], { key: 'a' });
   const { warnings } = await run(apply(admin, 'topics: { t: { partitionCount: 9 } }'));
-  expect(warnings.join()).toContain('queue q may run');
+  expect(warnings.join()).toContain('queue q could run');
 });
 
 test('concurrent runs succeed, unless their files disagree', async () => {

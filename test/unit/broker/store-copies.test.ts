@@ -141,6 +141,7 @@ test('an older backup of the source under another name finishes no group', async
 
 test('a queue continues if its filter leaves out the last events of the source', async () => {
   const { append, copy, read } = await world('queue');
+  await read(['a'], { filter: { key: 'x' } });
   await append('a', 'y1', 'z1');
   await copy('a', 'b');
   await append('b', 'x2');
@@ -160,7 +161,7 @@ test('a group repeats nothing when a restored source is purged', async () => {
 
 test('a group repeats nothing when a copy that it has left out is purged', async () => {
   const { append, copy, read, purge, run, admin } = await world('group');
-  await run(admin.deleteQueue('q'));
+  await run(admin.deleteQueue('q', { force: true }));
   await copy('a', 'b');
   await purge('a');
   await copy('b', 'c');
@@ -224,7 +225,7 @@ describe('after a restore gives the source a new id', () => {
 
   test('a second copy still waits for its groups', async () => {
     const { run, admin, read, copy } = await restored('group');
-    await run(admin.deleteQueue('q'));
+    await run(admin.deleteQueue('q', { force: true }));
     await read(['a'], { group: 'late' });
     await expect(copy('b', 'c')).rejects.toThrow('group late has not finished moving');
   });

@@ -128,7 +128,7 @@ test('deleting a queue whose state does not fit frees the other queues of its sh
   await restartWith(MIB / 2);
   expect(await stopped()).toEqual([expect.stringMatching(/^__queue_state-0: .* need up to about/)]);
   await run(admin.pauseQueue('w0'));
-  for (const n of upTo(30)) await run(admin.deleteQueue(`w${n}`));
+  for (const n of upTo(30)) await run(admin.deleteQueue(`w${n}`, { force: true }));
   const { seen } = work();
   await pass(40_000);
   expect([seen, await stopped()]).toEqual([['1#1'], []]);

@@ -51,7 +51,7 @@ test.for([
     'topic alter t --partitions 5',
     ['addPartitions', { topic: 't', partitions: 5 }],
     'topics: { t: { partitionCount: 5 } }',
-    /queue q may run their new jobs before/,
+    /queue q could run their new jobs before/,
   ],
   [
     'fewer replicas',

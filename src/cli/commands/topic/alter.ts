@@ -6,6 +6,7 @@ import { withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { throwIfAnyFailed } from '../../output/outcomes.ts';
+import { confirm } from '../../warnings/confirm.ts';
 import { askingOf, warnOfImpact } from '../../warnings/warn-of-impact.ts';
 
 export function addAlter(noun: Command, context: CommandContext): void {
@@ -18,7 +19,7 @@ export function addAlter(noun: Command, context: CommandContext): void {
     .option('--config <KEY=VALUE>', 'a setting to set; may be repeated', addKeyValue)
     .option('--unset <KEY>', 'a setting to put back to its default; may be repeated', addItem)
     .option('--dry-run', 'only check it, and say what it would delete or weaken')
-    .option('--yes', 'do not wait after a warning');
+    .option('--yes', 'confirm a loss, and do not wait after a warning');
   addAdminOptions(alter).action(async (name, options) => {
     const { partitions, replicationFactor, config = {}, unset = [], dryRun } = options;
     const hasConfigs = Object.keys(config).length + unset.length > 0;
@@ -37,7 +38,9 @@ export function addAlter(noun: Command, context: CommandContext): void {
       const plan = await planTopicSteps(askingOf(admin, context), steps, {
         checkMoves: (moves) => throwIfAnyFailed(moves, context.errors),
       });
-      const warned = await warnOfImpact(plan.impacts, options, context);
+      const asks = plan.losses.length > 0 && !dryRun;
+      const warned = await warnOfImpact(plan.impacts, asks ? { yes: true } : options, context);
+      if (asks) await confirm(options, context);
       if (!dryRun) await plan.run();
       return {
         json: { name, ...warned },

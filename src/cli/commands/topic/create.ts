@@ -8,6 +8,7 @@ import type { KeyIndex } from '../../cluster/keyed-topics.ts';
 import { type CommandResult, withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
+import { confirming } from '../../warnings/confirm.ts';
 import { askingOf, warnOfImpact } from '../../warnings/warn-of-impact.ts';
 
 const createCommand = (noun: Command, description: string, partitionsHelp: string) =>
@@ -17,7 +18,8 @@ const createCommand = (noun: Command, description: string, partitionsHelp: strin
     .argument('<NAME>')
     .option('--partitions <N>', partitionsHelp, wholeNumber(1))
     .option('--replication-factor <N>', "copies (default: the broker's)", wholeNumber(1, 32_767))
-    .option('--config <KEY=VALUE>', 'a setting of the topic; may be repeated', addKeyValue);
+    .option('--config <KEY=VALUE>', 'a setting of the topic; may be repeated', addKeyValue)
+    .option('--yes', 'make a store or table although a deleted one of its name can be undeleted');
 
 type CreateOptions = OptionsOf<typeof createCommand>;
 
@@ -29,7 +31,9 @@ export function addCreate(noun: Command, context: CommandContext): void {
   );
   addAdminOptions(create).action((name, options) =>
     withAdmin(context, options, async (admin, call) => {
-      const topic = await admin.createTopic({ name, ...specOf(options) }, call);
+      const topic = await confirming(options, context, (force) =>
+        admin.createTopic({ name, ...specOf(options) }, { ...call, force }),
+      );
       await warnOfSettings(admin, name, options, context);
       return resultOf(`created topic ${name}`, topic);
     }),
@@ -56,16 +60,18 @@ export function addKeyedCreate(
       throw new CommandError(ExitCode.usage, `this command sets key.index=${kind}; leave that out`);
     await withAdmin(context, options, async (admin, call) => {
       const spec = { ...specOf(options), ...call };
-      const topic = await (kind === 'events'
-        ? admin.createEventStore(name, { ...spec, snapshots })
-        : admin.createTable(name, spec));
+      const topic = await confirming(options, context, (force) =>
+        kind === 'events'
+          ? admin.createEventStore(name, { ...spec, snapshots, force })
+          : admin.createTable(name, { ...spec, force }),
+      );
       await warnOfSettings(admin, name, options, context);
       return resultOf(`topic ${name} is ready`, topic);
     });
   });
 }
 
-/** A creation waits for no confirmation, so the warnings of its plan can follow it. */
+/** These warnings need no confirmation, so they can follow the creation. */
 async function warnOfSettings(
   admin: Admin,
   name: string,

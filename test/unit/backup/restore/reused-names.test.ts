@@ -16,7 +16,7 @@ async function deployedAgain(isQueueInBackup: boolean) {
   await drain(world, 'q');
   await world.send('t', ['k=c']);
   if (isQueueInBackup) await world.backUp();
-  await run(admin.deleteQueue('q'));
+  await run(admin.deleteQueue('q', { force: true }));
   await run(admin.deleteTopic('t'));
   await run(admin.createTopic({ name: 't', partitionCount: 1 }));
   await run(admin.createQueue('q', { topics: ['t'] }));
@@ -90,7 +90,7 @@ test.for([
   await world.send('t', ['k=a', 'k=b']);
   await drain(world, 'q');
   await world.backUp();
-  await run(admin.deleteQueue('q'));
+  await run(admin.deleteQueue('q', { force: true }));
   await run(admin.createQueue('q', { topics: ['t'] }));
   await world.pass(3_000);
   await run(admin.deleteTopic('t', { purge }));

@@ -101,7 +101,7 @@ test.for(['promotion', 'restore'].flatMap((kind) => FATES.map((fate) => [kind, f
       await run(admin.revoke(RIGHT));
       await run(admin.deleteUser('ann'));
       if (fate !== 'used') {
-        await run(admin.deleteQueue('q'));
+        await run(admin.deleteQueue('q', { force: true }));
         await run(admin.deleteTopic('t', { purge: true }));
       }
       if (fate === 'recreated') {

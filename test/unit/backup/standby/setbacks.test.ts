@@ -122,7 +122,7 @@ test('a standby follows queues that adopt a topic, and that are deleted and crea
   await sync();
   await run(admin.createQueue('q', { topics: ['t'], deadLetters: 'dead' }));
   await sync();
-  await run(admin.deleteQueue('q'));
+  await run(admin.deleteQueue('q', { force: true }));
   await sync();
   await run(admin.createQueue('q', { topics: ['t'] }));
   await sync();

@@ -235,7 +235,7 @@ test.for([false, true])(
     for (const call of [
       () => admin.deleteGroup('g'),
       () => admin.deleteGroupOffsets('g', [{ topic: 't', partitions: [0] }]),
-      () => admin.deleteQueue('q'),
+      () => admin.deleteQueue('q', { force: true }),
       () => admin.listSchedules('t'),
       () =>
         admin

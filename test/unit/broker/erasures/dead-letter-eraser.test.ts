@@ -48,7 +48,7 @@ test('they leave the dead letters of a deleted queue, and those of a queue that 
   const world = await withDeadSecret({ deadLetters: 'failed' });
   await world.run(world.admin.createQueue('watch', { topics: ['failed'] }));
   await world.rejectAll('watch');
-  await world.run(world.admin.deleteQueue('q'));
+  await world.run(world.admin.deleteQueue('q', { force: true }));
   await world.erase('a');
   await world.passDeadline();
   expect(await world.secretFiles()).toEqual([]);
@@ -136,7 +136,7 @@ test('a purge also waits for the erasure of dead letters that are deleted', asyn
 test('a new store of the same name erases no dead letter of the old one', async () => {
   const world = await withDeadSecret();
   await world.run(world.admin.deleteTopic('s'));
-  await world.run(world.admin.createEventStore('s'));
+  await world.run(world.admin.createEventStore('s', { force: true }));
   await world.append('a', '1', '2', '3');
   await world.erase('a');
   await world.passDeadline();
@@ -299,7 +299,7 @@ test.each([
   await world.run(slow.close());
   // So no pass finds a dead letter to remove.
   await world.run(world.admin.redrive('q'));
-  await world.run(world.admin.deleteQueue('q'));
+  await world.run(world.admin.deleteQueue('q', { force: true }));
   await world.erase('a');
   await world.passDeadline();
   const seen = [];

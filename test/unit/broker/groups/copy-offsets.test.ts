@@ -63,7 +63,7 @@ test('a new member waits while an old one finishes the source', async () => {
 
 test('a copy is copied only when its groups have moved to it', async () => {
   const { append, copy, read, run, admin } = await world();
-  await run(admin.deleteQueue('q'));
+  await run(admin.deleteQueue('q', { force: true }));
   await copy('a', 'b');
   await append('b', 'x2');
   await expect(copy('b', 'c')).rejects.toThrow('group g has not finished moving');

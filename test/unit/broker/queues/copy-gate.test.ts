@@ -78,7 +78,7 @@ test('a queue that has not read the source gets all events of the copy', async (
   const { append, copy, declare, work, pass, admin, run } = await copyWorld();
   await append('a', 'x1');
   await copy('a', 'b');
-  await run(admin.deleteQueue('q'));
+  await run(admin.deleteQueue('q', { force: true }));
   await declare('b');
   const { seen } = work();
   await pass(3_000);
@@ -233,7 +233,7 @@ test('a copy that no queue is to follow can be copied without its cutover', asyn
 
 test('a later queue that skips a generation of copies is warned', async () => {
   const { copy, declare, admin, run, warnings } = await copyWorld();
-  await run(admin.deleteQueue('q'));
+  await run(admin.deleteQueue('q', { force: true }));
   await copy('a', 'b');
   await copy('b', 'c');
   await declare('a');
@@ -279,7 +279,7 @@ test.each([
   [{ from: 'earliest' }, ['x1#1', 'x1#1']],
 ])('a queue that began in the copy gets the source with %o', async (from, jobs) => {
   const { append, copy, declare, work, pass, admin, run } = await copyWorld();
-  await run(admin.deleteQueue('q'));
+  await run(admin.deleteQueue('q', { force: true }));
   await append('a', 'x1');
   await copy('a', 'b');
   await declare('b');

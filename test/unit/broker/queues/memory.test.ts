@@ -48,7 +48,7 @@ test('in an outage the largest queue waits and is named, another goes on, and no
   await run(admin.retryJobs('q', { all: true }));
   await pass(3_000);
   expect([done.size, await counts()]).toEqual([3_000, IDLE]);
-  for (const name of 'qr') await run(admin.deleteQueue(name));
+  for (const name of 'qr') await run(admin.deleteQueue(name, { force: true }));
   await pass(61_000);
   const kinds = Object.values(budget()).flatMap((pool) => [...pool.bytesByKind().keys()]);
   expect(kinds.join()).not.toMatch(/job|queue|stack/);
@@ -229,7 +229,7 @@ test('queues that would not fit are refused, and with less memory they are named
   await restartWith('64KiB');
   await run(create('q'));
   expect(await health()).toContain('no memory for so many queues');
-  for (const n of upTo(10)) await run(admin.deleteQueue(`q${n}`));
+  for (const n of upTo(10)) await run(admin.deleteQueue(`q${n}`, { force: true }));
   await pass(1_000);
   expect(await health()).not.toContain('held up');
 });
@@ -269,7 +269,7 @@ test('a queue whose jobs never fit can be retried in part, paused and reset', as
 
 test('such a queue can be deleted', async () => {
   const { run, admin, health } = await overfull(5_000);
-  await run(admin.deleteQueue('q'));
+  await run(admin.deleteQueue('q', { force: true }));
   expect(await health()).toBe('');
 });
 

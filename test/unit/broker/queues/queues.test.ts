@@ -249,7 +249,7 @@ test('new partitions, topics and queues begin at their first record', async () =
   await cluster.addTopic('u');
   await send(['anew'], { topic: 'u' });
   await pass(200);
-  await run(admin.deleteQueue('q'));
+  await run(admin.deleteQueue('q', { force: true }));
   await run(admin.createQueue('q', { topics: ['u'] }));
   await pass(2_000);
   expect(seen).toEqual(['first#1', 'grown#1', 'added#1', 'anew#1', 'anew#1']);
@@ -273,7 +273,7 @@ test('the state of a deleted queue is removed, and that of others stays', async 
     return [...newest.values()].filter((value) => value !== null).length;
   };
   expect(await liveKeys()).toBe(5);
-  await run(admin.deleteQueue('q'));
+  await run(admin.deleteQueue('q', { force: true }));
   await pass(61_000);
   expect(await liveKeys()).toBe(2);
 });

@@ -23,7 +23,7 @@ async function storeWorld(options: ClusterOptions = {}, configs = {}) {
     logger: warningLogger((line) => warnings.push(line)),
   });
   const admin = client.admin();
-  const create = () => run(admin.createEventStore('s', { snapshots: true, configs }));
+  const create = () => run(admin.createEventStore('s', { snapshots: true, configs, force: true }));
   const { topicId } = await create();
   await run(client.producer().send({ topic: 's.snapshots', key: 'k', value: 'address' }));
   return {
@@ -184,7 +184,8 @@ describe('deletion.protection', () => {
         );
     await run(admin.alterConfigs([{ name: 's', unset: ['deletion.protection'] }]));
     await w.create();
-    expect(w.warnings).toEqual([expect.stringContaining('s exists without deletion.protection')]);
+    await expect(run(admin.deleteTopic('s'))).rejects.toThrow('deletion.protection');
+    await run(admin.alterConfigs([{ name: 's', unset: ['deletion.protection'] }]));
     await run(admin.deleteTopic('s'));
     expect(await w.live()).toEqual([]);
   });
@@ -196,7 +197,9 @@ describe('deletion.protection', () => {
     const names = ['t', 'dead', '__redrive.q', 's.snapshots'];
     await run(admin.alterConfigs(names.map((name) => ({ name, set: PROTECTED }))));
     await run(admin.deleteTopic('s'));
-    await expect(run(admin.deleteQueue('q'))).rejects.toThrow('deletion.protection');
+    await expect(run(admin.deleteQueue('q', { force: true }))).rejects.toThrow(
+      'deletion.protection',
+    );
     expect(await w.live()).toEqual(expect.arrayContaining(names));
     const all = ['t', 'dead'].map((topic) => ({ topic, partition: 0, beforeOffset: -1 }));
     const codes = (await run(outcomesOf(admin.deleteRecords(all)))).map(({ error }) => error?.code);

@@ -83,9 +83,3 @@ test('renaming a store before its copy warns at each step, with the way out', as
   await run(wayOut.split(' '));
   expect(await copy()).not.toContain(wayOut);
 });
-
-test('topic alter warns of more partitions under an ordered queue, as apply does', async () => {
-  await apply('topics: { k: }\nqueues: { k: { topics: k, order: key } }');
-  const { stderr } = await run(['topic', 'alter', 'k', '--partitions', '9', '--dry-run']);
-  expect(stderr).toContain('queue k may run');
-});

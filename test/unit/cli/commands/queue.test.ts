@@ -44,7 +44,7 @@ test('each option reaches the queue, and a second create keeps what it omits', a
   expect((await queue('create all --topic mail --topic post')).stdout).toMatch(
     /topics: mail,post, order: key, filter: .*attempts: 2, .*holds retention: no/,
   );
-  expect(await json('delete all')).toEqual({
+  expect(await json('delete all --yes')).toEqual({
     name: 'all',
     warnings: [expect.stringContaining('6 unfinished jobs')],
   });

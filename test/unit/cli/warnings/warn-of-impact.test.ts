@@ -147,18 +147,26 @@ test('deleting a store with events warns, and so does health once its name is ta
     stderr: expect.stringMatching(/^warning: s is an event store with up to 1 event\./),
   });
   expect((await run('cluster health')).stderr).toBe('');
-  await cluster.run(admin.createEventStore('s', { snapshots: true }));
+  expect(await run('events create s --snapshots')).toMatchObject({
+    code: 4,
+    stderr: expect.stringMatching(/"varve topic undelete s".*\n.*add --yes/),
+  });
+  expect((await run('events create s --snapshots --yes')).code).toBe(0);
   expect(await run('cluster health')).toMatchObject({
     code: 0,
     stderr: expect.stringMatching(/^warning: a history waits to be undeleted: the s in use .*\n$/),
   });
 });
 
-test('deleting a queue warns of its unfinished jobs', async () => {
+test('deleting a queue with unfinished jobs needs --yes', async () => {
   const { cluster, admin, run } = await world();
   await cluster.run(admin.createQueue('busy', { topics: ['t'] }));
   await cluster.run(admin.createQueue('idle', { topics: ['t'], from: 'latest' }));
-  expect((await run('queue delete busy')).stderr).toContain('queue busy has 150 unfinished jobs');
+  expect(await run('queue delete busy')).toMatchObject({
+    code: 4,
+    stderr: expect.stringContaining('queue busy has 150 unfinished jobs'),
+  });
+  expect((await run('queue delete busy --yes')).code).toBe(0);
   expect((await run('queue delete idle')).stderr).toBe('');
 });
 
@@ -179,4 +187,22 @@ test('commands that print a list add the warnings to each entry', async () => {
     await run('topic purge kept --json'),
   ])
     expect(JSON.parse(stdout)).toMatchObject([{ warnings: [/^warning: (.*)/.exec(stderr)[1]] }]);
+});
+
+test('more partitions under unfinished jobs in key order need --yes', async () => {
+  const { cluster, admin, run } = await world();
+  await cluster.run(admin.createQueue('q', { topics: ['t'], order: 'key' }));
+  const stderr = expect.stringContaining('queue q could run their new jobs before its 150');
+  expect(await run('topic alter t --partitions 9 --dry-run')).toMatchObject({ code: 0, stderr });
+  expect(await run('topic alter t --partitions 9')).toMatchObject({ code: 4, stderr });
+  expect(await run('topic alter t --partitions 9 --yes')).toMatchObject({ code: 0, stderr });
+});
+
+test('more partitions need no confirmation for a group that lags, which is a warning', async () => {
+  const { cluster, admin, run } = await world();
+  await cluster.run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'earliest' }]));
+  expect(await run('topic alter t --partitions 9')).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('group g, which lags'),
+  });
 });

@@ -75,6 +75,7 @@ test('settings are sent as texts, and defaults are left to the broker', async ()
       },
     ],
     validateOnly: true,
+    force: false,
   });
 });
 

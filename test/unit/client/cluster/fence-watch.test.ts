@@ -103,7 +103,7 @@ test('an idle client makes hardly any calls, and still learns of a change', asyn
   expect(wire.calls.length).toBeLessThan(6);
   let code: string | undefined;
   working.catch((error) => (code = error.code));
-  await cluster.run(other.admin().deleteQueue('q'));
+  await cluster.run(other.admin().deleteQueue('q', { force: true }));
   await cluster.pass(5_000);
   expect(code).toBe('UNKNOWN_QUEUE');
 });

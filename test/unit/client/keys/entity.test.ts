@@ -163,7 +163,7 @@ test('a load begins at a snapshot of its schema and topic', async () => {
   await pass(100);
   await run(client.admin().deleteTopic('e'));
   await run(client.admin().undeleteTopic('e.snapshots'));
-  await run(client.admin().createEventStore('e'));
+  await run(client.admin().createEventStore('e', { force: true }));
   await run(storeOf(client).append('k', Array(1_600).fill(1), ANY));
   expect((await cold(2)).state.sum).toBe(1_600n);
   expect(warnings()).toEqual([expect.stringContaining('waits to be undeleted')]);

@@ -186,7 +186,7 @@ test('a version of a deleted topic does not match in the new one', async () => {
   await run(store.append('k', ['old'], ANY));
   const other = await anotherClient(world);
   await run(other.admin().deleteTopic('e'));
-  await run(other.admin().createEventStore('e'));
+  await run(other.admin().createEventStore('e', { force: true }));
   await run(other.eventStore('e').append('k', ['1'], ANY));
   const error = await failure(store.append('k', ['wrong'], { expected: 0 }));
   expect(error.code).toBe('INCONSISTENT_TOPIC_ID');

@@ -32,7 +32,7 @@ export async function threeNodes(seed: number, kind: 'createEventStore' | 'creat
   const admin = (await clientOf(1)).admin();
   const controller = await cluster.controller(1);
   for (;;) {
-    await cluster.run(admin[kind]('k', { replicationFactor: 3 }));
+    await cluster.run(admin[kind]('k', { replicationFactor: 3, force: true }));
     await cluster.pass(100);
     const leader = (await cluster.leaders(1, 'k'))[0]!;
     if (leader === controller) {

@@ -131,7 +131,7 @@ test('a table of snapshots gets the size limit of its store', async () => {
   await run(admin.createEventStore('old', { snapshots: true }));
   await run(admin.createEventStore('again', { snapshots: true }));
   await run(admin.deleteTopic('again'));
-  await run(admin.createEventStore('again', { configs }));
+  await run(admin.createEventStore('again', { configs, force: true }));
   const tables = ['new', 'old', 'again'].map((name) => `${name}.snapshots`);
   const found = await run(admin.describeConfigs(tables, { keys: ['max.message.bytes'] }));
   expect(found.map(({ entries }) => entries[0].value)).toEqual(Array(3).fill('3000000'));

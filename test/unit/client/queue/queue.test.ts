@@ -144,7 +144,7 @@ test('a worker ends with an error if its queue is missing or deleted', async () 
   expect((await failure(client.queue('x').run(() => {}))).message).toContain("createQueue('x'");
   const { ended } = work();
   await pass(100);
-  const [failed] = await Promise.all([failure(ended), admin.deleteQueue('q')]);
+  const [failed] = await Promise.all([failure(ended), admin.deleteQueue('q', { force: true })]);
   expect(failed.code).toBe('UNKNOWN_QUEUE');
   expect(await run(admin.listQueues())).toEqual([]);
 });

@@ -77,7 +77,11 @@ test('tells what becomes of a store, its snapshots and its dead letters', async 
   const { admin } = context.session;
   const create = () =>
     cluster.run(
-      admin.createEventStore('s', { snapshots: true, configs: { 'deletion.protection': true } }),
+      admin.createEventStore('s', {
+        snapshots: true,
+        configs: { 'deletion.protection': true },
+        force: true,
+      }),
     );
   const { topicId } = await create();
   await cluster.run(admin.createQueue('q', { topics: ['s'], deadLetters: 'dead' }));

@@ -76,7 +76,7 @@ test('dead letters keep their kind without their queue, and under another name',
   await run(admin.createTopic({ name: 'jobs' }));
   await run(admin.createQueue('q', { topics: ['jobs'] }));
   const before = await settings(world, LETTERS);
-  await run(admin.deleteQueue('q'));
+  await run(admin.deleteQueue('q', { force: true }));
   await replace(world, LETTERS);
   await world.backUp();
   const other = await world.another();
@@ -96,7 +96,7 @@ test('deleting the dead-letter topic of a queue warns, and its successor keeps r
   expect(world.warnings()).toEqual([expect.stringContaining('dead-letter topic of a queue')]);
   await run(admin.createTopic({ name: LETTERS }));
   expect((await settings(world, LETTERS, 'default'))['retention.ms']).toBe('-1');
-  await run(admin.deleteQueue('q'));
+  await run(admin.deleteQueue('q', { force: true }));
   expect(await impacts()).toEqual([]);
 });
 

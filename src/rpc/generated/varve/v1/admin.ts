@@ -237,6 +237,7 @@ export interface PartitionDescription {
 export interface CreateTopicsRequest {
   readonly topics: readonly NewTopic[];
   readonly validateOnly: boolean;
+  readonly force: boolean;
 }
 
 export interface NewTopic {
@@ -348,6 +349,7 @@ export interface PurgedTopic {
 export interface CreatePartitionsRequest {
   readonly topics: readonly NewPartitions[];
   readonly validateOnly: boolean;
+  readonly force: boolean;
 }
 
 export interface NewPartitions {
@@ -878,6 +880,7 @@ export interface RetentionHold {
 
 export interface DeleteQueueRequest {
   readonly name: string;
+  readonly force: boolean;
 }
 
 export interface DeleteQueueResponse {

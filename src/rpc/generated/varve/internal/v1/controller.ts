@@ -38,6 +38,7 @@ export interface NewTopic {
   readonly keyed?: ConfigList | undefined;
   readonly listed?: ConfigList | undefined;
   readonly replicaAssignments: readonly ReplicaAssignment[];
+  readonly force?: boolean | undefined;
 }
 
 export interface ConfigList {

@@ -57,7 +57,7 @@ class GroupSource implements Source {
 
   constructor(
     { node, caller, client }: Call,
-    { group, topics, fromLatest, limit }: ConsumeRequest,
+    { group, topics, fromLatest, skipDeleted, limit }: ConsumeRequest,
     logger: Logger,
     onRecords: () => void,
   ) {
@@ -65,6 +65,7 @@ class GroupSource implements Source {
       group,
       topics,
       ...(fromLatest && { from: 'latest' as const }),
+      ...(skipDeleted && { onOutOfRange: 'earliest' as const }),
       prefetchBytes: CREDIT_BYTES,
       clientId: caller.clientId || 'varve-consume',
     } as const;

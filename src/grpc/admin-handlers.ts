@@ -182,6 +182,7 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
         compactedTo: result.compactedTo ?? 0,
         highWatermark: result.highWatermark,
         recordCount: result.recordCount,
+        harmlessFrom: result.harmlessFrom,
         expires: result.expires,
         onlyCompacted: result.onlyCompacted,
       };

@@ -34,6 +34,7 @@ import { BadSectorError } from './disk/bad-sectors.ts';
 import { LogCorruptError, StorageError } from './disk/disk-health.ts';
 import type { DiskUse } from './disk/disk-space.ts';
 import type { LogCheckpoint } from './format/checkpoints.ts';
+import type { HarmlessGap } from './format/harmless-gap.ts';
 import type { EpochStart, LeaderEpochs } from './format/leader-epochs.ts';
 import type { TimedOffset } from './format/time-lookup.ts';
 import type { LogIdentity } from './log-identity.ts';
@@ -89,6 +90,7 @@ export class Log {
   #isClean = false;
   #isStray = false;
   #rewrites = 0;
+  #gap: HarmlessGap | undefined;
   /** The epoch marker that is on its way to the disk. */
   #unsavedMarker: EpochStart | undefined;
 
@@ -104,6 +106,7 @@ export class Log {
     this.#folder = folder;
     this.#shared = shared;
     this.#recovered = content.recovered;
+    this.#gap = content.recovered.gap;
     this.#state = new LogState(content, config, shared.cache);
     this.writer = new LogWriter(identity, shared, this.#state, {
       folderIsFree: content.folderIsFree ?? Promise.resolve(),
@@ -123,6 +126,17 @@ export class Log {
 
   get config(): TopicLogConfig {
     return this.#state.config;
+  }
+
+  /**
+   * The offsets from here to the log's start were deleted on purpose, or held only markers. Before
+   * it, retention has deleted records, or the cause is unknown.
+   */
+  get harmlessFrom(): number {
+    const start = this.#state.logStartOffset;
+    return this.#gap !== undefined && this.#gap.to >= start
+      ? Math.min(this.#gap.from, start)
+      : start;
   }
 
   /** The first offset of the log. */
@@ -477,8 +491,10 @@ export class Log {
   /**
    * Deletes the records before `startOffset`, durably when this resolves. `startOffset` is at most
    * the flushed offset. Throws `StorageError` if the log is out of service.
+   *
+   * @param harmlessFrom what that property is to be afterwards
    */
-  async advanceLogStart(startOffset: Offset): Promise<void> {
+  async advanceLogStart(startOffset: Offset, harmlessFrom: number = startOffset): Promise<void> {
     const refusal = this.#refusal(Errors.KAFKA_STORAGE_ERROR);
     if (refusal !== null) throw new StorageError(refusal.detail);
     assert(startOffset <= this.#state.flushedOffset, 'a log starts no later than it is flushed');
@@ -486,7 +502,7 @@ export class Log {
       // Fsyncs first, whatever the topic asks. Otherwise a power cut could leave a log that ends
       // before its start.
       await this.writer.flushDurably();
-      await this.#raiseStart(startOffset);
+      await this.#raiseStart(startOffset, harmlessFrom);
     });
   }
 
@@ -510,7 +526,9 @@ export class Log {
       const hasDeleted = active !== undefined && before > active.baseOffset;
       if (hasDeleted) this.roll();
       if (hasDeleted || before > logStartOffset) await this.writer.flushDurably();
-      await this.#raiseStart(before);
+      const from = before > logStartOffset ? await this.#trimmer.markersFrom(before) : before;
+      const isAllMarkers = from < before && from === logStartOffset;
+      await this.#raiseStart(before, isAllMarkers ? this.harmlessFrom : from);
       // The active segment is next, but its times came from headers. They can be rebuilt only once
       // it is closed.
       if (this.#state.hasOpenClaims && before >= active!.baseOffset) this.roll();
@@ -759,8 +777,13 @@ export class Log {
     if (isErasable(this.config)) await this.#shared.journal.release(this.writer);
   }
 
-  async #raiseStart(startOffset: Offset): Promise<void> {
+  async #raiseStart(startOffset: Offset, harmlessFrom: number): Promise<void> {
     const before = this.#state.logStartOffset;
+    const known = startOffset === before ? this.harmlessFrom : startOffset;
+    if (startOffset >= before && harmlessFrom < known) {
+      this.#gap = { from: harmlessFrom, to: startOffset };
+      await this.#trimmer.saveGap(this.#gap);
+    }
     await this.#trimmer.raiseStart(startOffset);
     if (this.#state.logStartOffset > before) this.onStartRaised();
   }

@@ -46,6 +46,7 @@ export class FollowedPartition {
   #unflushed: Unflushed[] = [];
   #leaderLogStart: Offset = offset(0);
   #markerOffset: Offset = offset(0);
+  #leaderHarmlessFrom = 0;
   #isRaisingStart = false;
   #isOver = false;
   #replicaSnapshotCopy: ReplicaSnapshotCopy | undefined;
@@ -125,10 +126,11 @@ export class FollowedPartition {
     return 'goes on';
   }
 
-  #learnBounds({ highWatermark, logStartOffset, markerOffset }: ReplicaPush): void {
+  #learnBounds({ highWatermark, logStartOffset, markerOffset, harmlessCount }: ReplicaPush): void {
     this.partition.follower.conflict = undefined;
     this.partition.follower.learnHighWatermark(highWatermark);
     this.#leaderLogStart = logStartOffset;
+    this.#leaderHarmlessFrom = logStartOffset - harmlessCount;
     this.#markerOffset = markerOffset;
     this.followBounds();
   }
@@ -288,9 +290,11 @@ export class FollowedPartition {
   #raiseStart(): void {
     const { log } = this.partition;
     const start = offset(Math.min(this.#leaderLogStart, log.flushedOffset));
-    if (this.#isRaisingStart || this.#isOver || start <= log.logStartOffset) return;
+    if (this.#isRaisingStart || this.#isOver || start < log.logStartOffset) return;
+    // A new replica has the leader's start already, but not its cause.
+    if (start === log.logStartOffset && this.#leaderHarmlessFrom >= log.harmlessFrom) return;
     this.#isRaisingStart = true;
-    log.advanceLogStart(start).then(
+    log.advanceLogStart(start, this.#leaderHarmlessFrom).then(
       () => {
         this.#isRaisingStart = false;
         // Meanwhile the leader may have raised it again.

@@ -420,6 +420,7 @@ const NOTHING = {
   hasClaimedTimes: false,
   markerOffset: 0 as Offset,
   retryHorizon: 0,
+  harmlessCount: 0,
 } as const;
 
 function pushOf(session: Session, records: readonly Uint8Array[]): ReplicaPush {
@@ -435,5 +436,6 @@ function pushOf(session: Session, records: readonly Uint8Array[]): ReplicaPush {
     records,
     markerOffset,
     retryHorizon,
+    harmlessCount: logStartOffset - session.partition.log.harmlessFrom,
   };
 }

@@ -308,6 +308,7 @@ function writeResponse(
     writer.boolField(7, push.hasClaimedTimes);
     writer.integerField(8, push.markerOffset);
     writer.integerField(9, push.retryHorizon);
+    writer.integerField(10, push.harmlessCount);
   }
   writer.integerField(2, round);
   return writer;
@@ -322,7 +323,8 @@ const pushSize = (push: ReplicaPush): number =>
   (push.divergence === undefined ? 0 : messageFieldSize(divergenceSize(push.divergence))) +
   boolFieldSize(push.hasClaimedTimes) +
   integerFieldSize(push.markerOffset) +
-  integerFieldSize(push.retryHorizon);
+  integerFieldSize(push.retryHorizon) +
+  integerFieldSize(push.harmlessCount);
 
 const divergenceSize = (divergence: Divergence): number =>
   integerFieldSize(divergence.epoch + 1) + integerFieldSize(divergence.endOffset);
@@ -337,6 +339,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
   let hasClaimedTimes = false;
   let markerOffset = 0;
   let retryHorizon = 0;
+  let harmlessCount = 0;
   const outer = reader.enter();
   while (reader.hasMore) {
     const tag = reader.tag();
@@ -349,6 +352,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
     else if (tag === integerTag(7)) hasClaimedTimes = reader.bool();
     else if (tag === integerTag(8)) markerOffset = reader.int64();
     else if (tag === integerTag(9)) retryHorizon = reader.int64();
+    else if (tag === integerTag(10)) harmlessCount = reader.int64();
     else reader.skip(tag);
   }
   reader.leave(outer);
@@ -362,6 +366,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
     hasClaimedTimes,
     markerOffset: offset(markerOffset),
     retryHorizon,
+    harmlessCount,
   };
 }
 

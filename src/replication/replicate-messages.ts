@@ -66,6 +66,7 @@ export interface ReplicaPush {
   readonly hasClaimedTimes: boolean;
   readonly markerOffset: Offset;
   readonly retryHorizon: number;
+  readonly harmlessCount: number;
 }
 
 /** Where the follower's log diverges from the leader's. */

@@ -33,9 +33,10 @@ export interface OffsetResult {
   readonly offset: number;
   readonly timestampMs: number;
   readonly leaderEpoch: number;
-  /** Only with `earliest`. `Log` explains both fields. */
+  /** Only with `earliest`. `Log` explains these fields. */
   readonly tombstonesFrom?: number;
   readonly compactedTo?: number;
+  readonly harmlessFrom?: number | undefined;
   /** Only with `earliest`: what the topic's settings remove. */
   readonly expires?: boolean;
   readonly onlyCompacted?: boolean;
@@ -123,12 +124,12 @@ export async function listOffset(
   const end = found.partition.readableEnd(known.isolation ?? 'read_uncommitted');
   if (spec === 'earliest') {
     const { logStartOffset: start } = offsets;
-    const { tombstonesFrom, compactedTo } = log;
+    const { tombstonesFrom, compactedTo, harmlessFrom } = log;
     const leaderEpoch = log.leaderEpochs.epochAt(start);
     const { cleanupPolicy, retentionMs, retentionBytes } = log.config;
     const onlyCompacted = !cleanupPolicy.includes('delete');
     const expires = !onlyCompacted && (retentionMs >= 0 || retentionBytes >= 0);
-    const cleanup = { tombstonesFrom, compactedTo, expires, onlyCompacted };
+    const cleanup = { tombstonesFrom, compactedTo, harmlessFrom, expires, onlyCompacted };
     return { ...success, offset: start, leaderEpoch, ...cleanup };
   }
   if (spec === 'latest') {
@@ -271,7 +272,7 @@ export async function deleteRecords(
     return refusedOffset(Errors.OFFSET_OUT_OF_RANGE, detail);
   }
   return await unlessOver(found.partition, async () => {
-    await log.advanceLogStart(offset(before));
+    await log.advanceLogStart(offset(before), log.harmlessFrom);
     const error = await new Promise<ProtocolError | null>((settle) => {
       found.partition.whenStarted({ offset: offset(before), deadlineMs, settle });
     });

@@ -2,8 +2,9 @@ import { producerCommand } from '../../access/wording.ts';
 import { checkRecordProtection } from '../../controller/topics/deletion-protection.ts';
 import { refuseNewProducer } from '../../log/derived/producers/producer-memory.ts';
 import { RemoteReadError } from '../../log/remote-logs.ts';
-import { liveTopic } from '../../metadata/image.ts';
+import { liveTopic, metadataLevel } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
+import { GAP_CAUSES_LEVEL } from '../../model/features.ts';
 import { NO_LEADER_EPOCH, type ProducerId, type TopicId } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type { PartitionClaim } from '../../replication/partition-lookup.ts';
@@ -181,12 +182,20 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
   listOffset: {
     needs: (topic) => [onTopic('Describe', topic)],
     refused: ({ error, detail }) => refusedOffset(error, detail),
-    run({ lookup, logger, caller, meters: { observer } }, topic, partition, spec, known = {}) {
+    run(
+      { lookup, logger, caller, metadata, meters: { observer } },
+      topic,
+      partition,
+      spec,
+      known = {},
+    ) {
       const found = orRefused(
         logger,
         'list an offset',
         listOffset(lookup, topic, partition, spec, known),
       );
+      if (spec === 'earliest' && metadataLevel(metadata.image) < GAP_CAUSES_LEVEL)
+        return found.then((result) => ({ ...result, harmlessFrom: undefined }));
       if (observer === undefined || spec !== 'latest') return found;
       return found.then((result) => {
         observer.foundEnd(caller, { topic, partition }, result.offset);

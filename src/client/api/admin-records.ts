@@ -24,6 +24,11 @@ export interface PartitionOffset extends TopicPartition {
   readonly tombstonesFrom: number;
   /** With `earliest`: compaction has left one record for each key before this offset. */
   readonly compactedTo: number;
+  /**
+   * With `earliest`: the offsets from here to `offset` were deleted on purpose, or held only
+   * markers. Missing below `metadata.version` 9.
+   */
+  readonly harmlessFrom?: number | undefined;
   /** With `earliest`: the topic's retention deletes records, by age or by size. */
   readonly expires?: boolean | undefined;
   /** With `earliest`: the topic's `cleanup.policy` is `compact` alone. */

@@ -7,6 +7,7 @@ import type { Serialization } from '../api/serialization.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BatchSource } from '../consumer/consumer-pullers.ts';
 import { Fetcher, type FetcherDeps } from '../consumer/fetcher.ts';
+import type { PartitionReader } from '../consumer/partition-reader.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
@@ -16,6 +17,7 @@ import { GroupSession, type MemberClaim } from './group-session.ts';
 import { type GroupDeps, GroupStart } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
 import { LateCommits } from './late-commit.ts';
+import { checkGap } from './lost-records.ts';
 import { MemberState, type Step } from './member-state.ts';
 
 type Options = GroupConsumerOptions<Serialization, Serialization>;
@@ -82,7 +84,10 @@ export class GroupDriver {
     const { isManual, fetching } = this.settings;
     this.state = new MemberState({ isManual, dropFetched: (held) => this.fetcher.stop(held) });
     const { held } = this.state;
-    this.fetcher = new Fetcher(fetching, env, { ...deps, isAssigned: true }, held);
+    const check = settings.stopsAtLoss
+      ? (reader: PartitionReader) => checkGap(deps.admin, settings.session.group, reader, held.all)
+      : undefined;
+    this.fetcher = new Fetcher(fetching, env, { ...deps, isAssigned: true, checkGap: check }, held);
     this.start = new GroupStart(this.settings, options.topics, deps);
     this.commits = new GroupCommits(
       () => held.all,

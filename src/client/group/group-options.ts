@@ -19,6 +19,8 @@ export interface GroupSettings {
   readonly fetching: ConsumerSettings;
   readonly session: GroupSessionSettings;
   readonly isManual: boolean;
+  /** The member skips only a gap in which the group has lost nothing. */
+  readonly stopsAtLoss: boolean;
   readonly commitIntervalMs: number;
   readonly closeTimeoutMs: number;
 }
@@ -99,6 +101,7 @@ export function groupSettings(
       rebalanceTimeoutMs: timeout('rebalanceTimeoutMs', rebalanceTimeoutMs),
       requestTimeoutMs: fetching.requestTimeoutMs,
     },
+    stopsAtLoss: options.onOutOfRange === undefined,
     isManual: oneOf('commit', commit, ['auto', 'manual']) === 'manual',
     commitIntervalMs: milliseconds('commitIntervalMs', commitIntervalMs, 1),
     closeTimeoutMs: milliseconds('closeTimeoutMs', closeTimeoutMs, 0),

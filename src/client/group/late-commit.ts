@@ -77,7 +77,7 @@ export class LateCommits {
     if (topicId !== held.topicId || members.length > 0 || !isUntouched) return false;
     const resets = [{ topic, partition, to: { offset } }];
     const [outcome] = await outcomesOf(admin.resetGroupOffsets(this.#group, resets, options));
-    // Retention has passed the offset, and the group goes on at the oldest record anyway.
+    // The log starts after the offset, so the group meets a gap from either one.
     if (outcome!.error?.code === 'OFFSET_OUT_OF_RANGE') return true;
     if (outcome!.error !== undefined) throw outcome!.error;
     held.stored = { offset, metadata: '' };

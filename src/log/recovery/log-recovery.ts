@@ -12,6 +12,7 @@ import { LogCorruptError } from '../disk/disk-health.ts';
 import { type DurablePoint, type LogCheckpoint, localStartOf } from '../format/checkpoints.ts';
 import { decodeEvictedPart, EVICTED_FILE } from '../format/evicted-part.ts';
 import { offsetFile, offsetsOf, parseOffsetFile } from '../format/file-names.ts';
+import { decodeGap, GAP_FILE, type HarmlessGap } from '../format/harmless-gap.ts';
 import type { JournalWrite } from '../format/journal-format.ts';
 import { type EpochStart, LeaderEpochs } from '../format/leader-epochs.ts';
 import { SegmentIndexes } from '../format/segment-indexes.ts';
@@ -33,6 +34,7 @@ export interface RecoveredLog {
   readonly epochs: LeaderEpochs;
   /** See `Log.markEpoch`. */
   readonly marker?: EpochStart | undefined;
+  readonly gap?: HarmlessGap | undefined;
   readonly derived: DerivedStates;
   /** `null` if there are no segments. */
   readonly durable: DurablePoint | null;
@@ -111,6 +113,7 @@ class Recovery {
   #replay!: Replay;
   #journaledEnd: JournaledEnd | null = null;
   #isSaved = false;
+  #gap: HarmlessGap | undefined;
   /** From the batches above the checkpoint; see `LogCheckpoint`. */
   #tombstonesFrom = 0;
   /** The offsets of the snapshots that this recovery has written. */
@@ -139,6 +142,8 @@ class Recovery {
     });
     const names = await this.#files.list(folder);
     await this.#findSegments(names);
+    if (names.includes(GAP_FILE))
+      this.#gap = decodeGap(await this.#files.readFile(`${folder}/${GAP_FILE}`));
     const first = this.#segments[0];
     const last = this.#segments.at(-1);
     if (first === undefined || last === undefined) return this.#recovered(null);
@@ -459,6 +464,7 @@ class Recovery {
       epochs: this.#epochs,
       // A shorter log could reach the marker again with other records.
       marker: checkpoint?.marker?.startOffset === endOffset ? checkpoint.marker : undefined,
+      gap: this.#gap,
       derived: this.#settings.derived,
       durable,
       uncheckedBefore:

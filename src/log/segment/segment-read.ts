@@ -96,7 +96,11 @@ export async function findBatch(
   open: OpenSegment,
   segment: Segment,
   target: Offset,
-): Promise<{ readonly position: number; readonly baseOffset: Offset }> {
+): Promise<{
+  readonly position: number;
+  readonly baseOffset: Offset;
+  readonly isControl?: boolean;
+}> {
   const from = open.indexes.floorPosition(target);
   const scanner = new BatchScanner(open.file, { from, to: segment.writtenBytes });
   let nextOffset = segment.baseOffset;
@@ -108,7 +112,8 @@ export async function findBatch(
           `${segment.path('.log')} at byte ${from}: the index knows another batch`,
         );
       }
-      if (batch.lastOffset >= target) return { position, baseOffset: batch.baseOffset };
+      if (batch.lastOffset >= target)
+        return { position, baseOffset: batch.baseOffset, isControl: batch.isControl };
       nextOffset = batch.nextOffset;
       position = scanner.position;
     }

@@ -1,3 +1,4 @@
+import { CorruptError } from '../../codec/reader.ts';
 import { FileError } from '../../env/ports.ts';
 import { replaceFile } from '../../env/replace-file.ts';
 import { type Offset, offset, partitionName, type TopicPartition } from '../../model/ids.ts';
@@ -6,6 +7,7 @@ import { LogCorruptError } from '../disk/disk-health.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
 import { NO_INDEX } from '../format/checkpoints.ts';
 import { EVICTED_FILE, type EvictedPart, encodeEvictedPart } from '../format/evicted-part.ts';
+import { encodeGap, GAP_FILE, type HarmlessGap } from '../format/harmless-gap.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
 import { addBatches } from '../segment/index-files.ts';
@@ -17,6 +19,9 @@ import { hasEvents } from '../topic-config.ts';
 import type { LogDisk } from './log-disk.ts';
 import type { ReplicaSnapshot } from './replica-snapshot-files.ts';
 import { type Expiry, expiryOf } from './retention.ts';
+
+/** More markers in a row than this count as records. */
+const MAX_MARKERS = 64;
 
 /**
  * Removes records from a log: at its start (retention, DeleteRecords, eviction) and at its end (a
@@ -62,6 +67,37 @@ export class LogTrimmer {
       state.tail.dropBefore(startOffset);
     }
     await this.#removeBeforeStart();
+  }
+
+  /** Where the markers begin that lie just before `end`, as far as the disk tells it. */
+  async markersFrom(end: Offset): Promise<number> {
+    const state = this.#state;
+    let from: number = end;
+    try {
+      while (from > Math.max(state.localStartOffset, end - MAX_MARKERS)) {
+        const last = offset(from - 1);
+        const segment = state.segmentOf(last);
+        const batch = await this.#shared.readers.use(
+          segment,
+          state.config.indexIntervalBytes,
+          (open) => findBatch(open, segment, last),
+        );
+        if (!batch.isControl) break;
+        from--;
+      }
+    } catch (error) {
+      if (![CorruptError, LogCorruptError, FileError].some((kind) => error instanceof kind))
+        throw error;
+    }
+    return from;
+  }
+
+  /** A full disk must not prevent a deletion, so then only the memory has the gap. */
+  async saveGap(gap: HarmlessGap): Promise<void> {
+    if (this.#state.durable === null) return;
+    await replaceFile(this.#shared.files, this.#folder, GAP_FILE, encodeGap(gap)).catch((error) => {
+      if (!(error instanceof FileError && error.code === 'ENOSPC')) throw error;
+    });
   }
 
   /** See `Log.evictableEnd`. Throws `LogCorruptError` or `FileError`. */

@@ -106,6 +106,8 @@ export class WorkerProgram {
     const value = random.chance(0.3) ? slowJson : 'json';
     return {
       group: GROUP,
+      // Retention passes the group in one of the topics.
+      onOutOfRange: 'earliest' as const,
       topics: /^orders-/,
       key: 'string',
       value,

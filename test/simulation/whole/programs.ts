@@ -286,7 +286,7 @@ export function groupMember(company: Company): Program {
   const caller: CallingMember = {
     user: 'bank',
     call: 'consume',
-    subject: { group: GROUP, topics: SHARED },
+    subject: { group: GROUP, topics: SHARED, skipDeleted: true },
     refusals: ['INCONSISTENT_TOPIC_ID', 'UNKNOWN_TOPIC_OR_PARTITION'],
     work(records) {
       checkOffsets(company, records);

@@ -419,3 +419,15 @@ describe('the jobs of a node that has stopped', () => {
     expect(await run(admin.describeQueue('q'))).toMatchObject({ running: 0, waiting: 0 });
   });
 });
+
+test('`Consume` fails when retention has passed its group, unless it may skip', async () => {
+  const settings = { 'log.retention.check.interval.ms': '1000' };
+  const { ask, drain, run, pass, admin } = await gatewayWorld(1, { settings });
+  await ask('send', { records: keyed(numbers(3)) });
+  await run(admin.resetGroupOffsets('g', [{ topic: 't', to: { offset: 1 } }]));
+  await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': '10000' } }]));
+  await pass(60_000);
+  await ask('send', { records: keyed(['new']) });
+  await expect(drain('consume')).rejects.toThrow('varve group reset g --topic t:0');
+  expect((await drain('consume', { skipDeleted: true })).values).toEqual(['new']);
+});

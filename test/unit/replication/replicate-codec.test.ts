@@ -58,6 +58,7 @@ const push = fc.record({
   hasClaimedTimes: fc.boolean(),
   markerOffset: count.map(offset),
   retryHorizon: count,
+  harmlessCount: count,
 });
 const responses = fc.record({ pushes: fc.array(push, { maxLength: 4 }), round });
 

@@ -27,7 +27,7 @@ test('members that begin together at the end all leave out the old records', asy
   expect(lists.flat()).toEqual([9]);
 });
 
-test('a group that retention has passed goes on at the oldest record, with a warning', async () => {
+test('a group goes on at the oldest record after `deleteRecords`, wherever it has begun', async () => {
   const { cluster, admin, send, join, pass, run, warnings } = await groupWorld();
   await send(numbers(0, 5));
   await run(admin.resetGroupOffsets('g', [{ topic: 't', to: { offset: 1 } }]));
@@ -35,7 +35,7 @@ test('a group that retention has passed goes on at the oldest record, with a war
   const values = valuesOf(join({ from: 'latest' }));
   await pass(1_000);
   expect(values).toEqual([3, 4]);
-  expect(warnings()).toEqual([expect.stringContaining('deleted before they were read')]);
+  expect(warnings()).toEqual([]);
 });
 
 test.each([

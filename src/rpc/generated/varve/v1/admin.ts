@@ -472,6 +472,7 @@ export interface OffsetAnswer {
   readonly recordCount?: number | undefined;
   readonly expires?: boolean | undefined;
   readonly onlyCompacted?: boolean | undefined;
+  readonly harmlessFrom?: number | undefined;
 }
 
 export interface DeleteRecordsRequest {

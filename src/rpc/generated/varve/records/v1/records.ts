@@ -104,6 +104,7 @@ export interface ConsumeRequest {
   readonly extend: boolean;
   readonly leave: boolean;
   readonly fromLatest: boolean;
+  readonly skipDeleted: boolean;
 }
 
 export interface ConsumeResponse {

@@ -1,0 +1,94 @@
+import { expect, test } from 'vitest';
+import { atLevel } from '../../../support/older-level.ts';
+import { groupWorld, T0, valuesOf } from './group-world.ts';
+
+/** The group has read one of three records of `t-0`. */
+async function behind(partitionCount = 1, nodes = 1) {
+  const settings = { 'log.retention.check.interval.ms': '1000' };
+  const world = await groupWorld(partitionCount, { nodes, settings });
+  const { admin, send, run, pass } = world;
+  const reset = (offset) => run(admin.resetGroupOffsets('g', [{ ...T0, to: { offset } }]));
+  const retain = (ms) => run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': `${ms}` } }]));
+  await send([0, 1, 2]);
+  await reset(1);
+  return {
+    ...world,
+    reset,
+    /** Retention deletes all records. */
+    async expire() {
+      await retain(1_000);
+      await pass(45_000);
+      await retain(-1);
+    },
+    async read(options = {}) {
+      await send(['"new"']);
+      const values = valuesOf(world.join(options));
+      await pass(3_000);
+      return values;
+    },
+    stop: () => world.failure(Array.fromAsync(world.join())),
+  };
+}
+
+test('a group that retention has passed fails, and names only the passed partitions', async () => {
+  const { admin, send, expire, stop, run, offsets } = await behind(3);
+  await send([0, 1, 2, 3], (value) => ({ partition: 1 + (value % 2) }));
+  const places = [2, 0].map((offset, at) => ({ topic: 't', partition: 1 + at, to: { offset } }));
+  await run(admin.resetGroupOffsets('g', places));
+  await expire();
+  const { code, message } = await stop();
+  expect(code).toBe('OFFSET_OUT_OF_RANGE');
+  expect(message).toMatch(/"varve group reset g --topic t:(0,2|2,0) --to earliest"/);
+  expect(await offsets()).toEqual([1, 2, 0]);
+});
+
+test('so does a pipeline', async () => {
+  const { client, expire, failure } = await behind();
+  await expire();
+  const running = client.startPipeline({ group: 'g', topics: ['t'] }, () => {});
+  expect((await failure(running.done)).code).toBe('OFFSET_OUT_OF_RANGE');
+});
+
+test('a group that may lose records goes on with a warning', async () => {
+  const { expire, read, warnings } = await behind();
+  await expire();
+  expect(await read({ onOutOfRange: 'earliest' })).toEqual(['new']);
+  expect(warnings()).toEqual([expect.stringContaining('deleted before they were read')]);
+});
+
+test('and so does any group at level 8', async () => {
+  const { expire, read } = await atLevel(8, behind);
+  await expire();
+  expect(await read()).toEqual(['new']);
+});
+
+test('deletions on purpose stop no group, also on a new replica after a restart', async () => {
+  const { cluster, read, pass, warnings } = await behind(1, 2);
+  for (const before of [2, 3]) await cluster.deleteRecords('t', 0, before);
+  await cluster.move('t', 0, 1, 2);
+  await cluster.move('t', 0, 2);
+  await cluster.killNode(2);
+  await cluster.startNode(2);
+  await pass(10_000);
+  expect([await read(), warnings()]).toEqual([['new'], []]);
+});
+
+test.each(['before', 'after'])('a deletion does not hide retention %s it', async (when) => {
+  const { cluster, send, expire, stop } = await behind();
+  if (when === 'after') await cluster.deleteRecords('t', 0, 2);
+  await expire();
+  await send([3, 4]);
+  if (when === 'before') await cluster.deleteRecords('t', 0, 4);
+  expect((await stop()).code).toBe('OFFSET_OUT_OF_RANGE');
+});
+
+test.each([3, 4])('a marker at offset 4 is no loss, unlike a record: group at %i', async (at) => {
+  const { client, reset, expire, read, stop, run, pass } = await behind();
+  const producer = client.producer({ transactionalId: 'x' });
+  await run(producer.transaction((tx) => tx.send({ ...T0, value: '3' })));
+  await pass(1_000);
+  await reset(at);
+  await expire();
+  if (at === 4) expect(await read()).toEqual(['new']);
+  else expect((await stop()).message).toContain('offsets 3 to 3 of t-0');
+});

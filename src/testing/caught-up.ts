@@ -3,6 +3,7 @@ import type { GroupMember } from '../client/api/admin-groups.ts';
 import type { CallOptions } from '../client/api/calls.ts';
 import type { Client } from '../client/api/client.ts';
 import { connect } from '../client/connect.ts';
+import { UNTIL_READABLE_END } from '../client/consumer/consumer-options.ts';
 import { argumentError, VarveError } from '../client/errors.ts';
 import { milliseconds, onlyKnown, text, topicName } from '../client/options.ts';
 import { withTimeout } from '../env/abortable.ts';
@@ -182,7 +183,7 @@ class GroupProgress {
     const consumer = this.#client.consumer({
       topics: [{ topic: end.topic, partitions: [end.partition] }],
       from: { offset: from },
-      until: 'end',
+      ...UNTIL_READABLE_END,
       onOutOfRange: 'earliest',
       isolation: readsAborted ? 'read_uncommitted' : 'read_committed',
       requestTimeoutMs: timeoutMs,

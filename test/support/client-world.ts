@@ -1,5 +1,6 @@
 import type { Client, ClientOptions } from '../../src/client/api/client.ts';
 import { openClient } from '../../src/client/client.ts';
+import { UNTIL_READABLE_END } from '../../src/client/consumer/consumer-options.ts';
 import { FaultyTransport } from './faulty-transport.ts';
 import { hostOf, ServerCluster } from './server-cluster.ts';
 
@@ -110,7 +111,7 @@ export class OperatedCluster {
     const consumer = this.#operator.consumer({
       topics: [{ topic, partition }],
       from: 'earliest',
-      until: 'end',
+      ...UNTIL_READABLE_END,
       key: 'string',
       value: 'string',
     } as const);

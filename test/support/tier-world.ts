@@ -1,4 +1,5 @@
 import { openClient } from '../../src/client/client.ts';
+import { UNTIL_READABLE_END } from '../../src/client/consumer/consumer-options.ts';
 import { noMetrics } from '../../src/telemetry/no-metrics.ts';
 import { SimulatedBucket } from '../simulation/env/simulated-bucket.ts';
 import { type LogLine, recordingLogger } from './recording-logger.ts';
@@ -80,7 +81,7 @@ export async function tierWorld({
       const consumer = client.consumer({
         topics: [topic],
         from: 'earliest',
-        until: 'end',
+        ...UNTIL_READABLE_END,
         value: 'string',
         ...options,
       });

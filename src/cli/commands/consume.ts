@@ -13,7 +13,6 @@ import { ChunkedOutput } from '../output/chunked-output.ts';
 import { addLine } from '../output/record-lines.ts';
 import { schemaNotices } from '../output/schema-notices.ts';
 import { tellOffline } from '../warnings/offline-notice.ts';
-import { tellOpenTransactions } from '../warnings/transaction-notice.ts';
 
 const QUIET_MS = 1_000;
 
@@ -129,14 +128,7 @@ async function copyRecords(
     signal: context.signal,
   });
   const output = new ChunkedOutput(context.output);
-  if (untilEnd) {
-    await checkStart(topic, options, client, context.signal);
-    await tellOpenTransactions(
-      client.admin(),
-      context,
-      (each) => each.topic === topic && each.partition === (partition ?? each.partition),
-    );
-  }
+  if (untilEnd) await checkStart(topic, options, client, context.signal);
   const waiting = new WaitingNotice(topic, context);
   const noteSchemas = schemaNotices(context.errors);
   let left = maxRecords;

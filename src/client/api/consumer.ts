@@ -6,7 +6,7 @@ import type { OutputOf, Serialization } from './serialization.ts';
 
 /**
  * Where to begin: at the first record there is, after the last one, at an offset, or at the first
- * record of a time or later (after the last one if there is none), or this many offsets before the
+ * record of a time or later (after the last one if there is none), or this many records before the
  * end.
  */
 export type StartPosition =
@@ -44,7 +44,10 @@ export interface ConsumerOptions<
   readonly topics: readonly TopicChoice[];
   /** Where to begin, in every partition; `latest` by default, and `earliest` with `until`. */
   readonly from?: StartPosition;
-  /** `end`: stop after the last record that was there at the start. Otherwise go on for ever. */
+  /**
+   * `end`: stop after the last record that was there at the start, and first wait for the
+   * transactions that are open then, for up to `requestTimeoutMs`. Otherwise go on for ever.
+   */
   readonly until?: 'end';
   /** How keys are read; `bytes` if not given. */
   readonly key?: K;

@@ -19,6 +19,7 @@ export interface ConsumerSettings {
   readonly subscription: Subscription;
   readonly from: StartPosition;
   readonly untilEnd: boolean;
+  readonly endsAtTransaction?: boolean;
   readonly prefetchBytes: number;
   readonly readCommitted: boolean;
   /** Empty for none. */
@@ -28,6 +29,13 @@ export interface ConsumerSettings {
   readonly maxDecompressedBytes: number;
   readonly requestTimeoutMs: number;
 }
+
+const endsAtTransaction: unique symbol = Symbol('endsAtTransaction');
+/** Options for a look at what can be read now: an open transaction counts as the end. */
+export const UNTIL_READABLE_END: { readonly until: 'end' } = Object.assign(
+  { until: 'end' as const },
+  { [endsAtTransaction]: true },
+);
 
 const MIB = 1024 * 1024;
 
@@ -66,6 +74,7 @@ export function consumerSettings(
     subscription: subscriptionOf(options.topics),
     from: startPosition(from),
     untilEnd: until === 'end',
+    ...(endsAtTransaction in options && { endsAtTransaction: true }),
     prefetchBytes: wholeNumber('prefetchBytes', prefetchBytes, { min: 1 }),
     readCommitted: isolation === 'read_committed',
     rack: text('rack', rack),

@@ -305,13 +305,13 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     from: LookupPosition,
     timeoutMs: number,
   ): Promise<(ReadRange | undefined)[]> {
-    const { untilEnd, readCommitted } = this.#settings;
+    const { untilEnd, endsAtTransaction, readCommitted, requestTimeoutMs } = this.#settings;
     const { offsets } = this.#deps;
     const options = { readCommitted, timeoutMs, signal: this.#signal };
     // The end is fetched first, so records written between the two calls lie beyond it.
-    const ends = untilEnd
-      ? await offsets.findSome(partitions, 'latest', options)
-      : partitions.map(() => Number.POSITIVE_INFINITY);
+    let ends: (number | undefined)[] = partitions.map(() => Number.POSITIVE_INFINITY);
+    if (endsAtTransaction) ends = await offsets.findSome(partitions, 'latest', options);
+    else if (untilEnd) ends = await offsets.findEnds(partitions, options, requestTimeoutMs);
     const answered = partitions.filter((_, at) => ends[at] !== undefined);
     // A second lookup would find a later end, and too few records would precede this one.
     const found =

@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../../model/ids.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { OffsetAnswer, OffsetQuery } from '../../rpc/generated/varve/v1/admin.ts';
 import type { StartPosition } from '../api/consumer.ts';
@@ -6,6 +6,7 @@ import { type ClusterMetadata, isUnknownTopic } from '../cluster/cluster-metadat
 import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
 import { UnknownWait } from '../retry.ts';
+import { LastRecords } from './last-records.ts';
 import { MarkerWait } from './marker-wait.ts';
 
 export interface OffsetLookupOptions {
@@ -23,6 +24,16 @@ export interface LookupPartition extends TopicPartition {
 export type LookupPosition =
   | StartPosition
   | { readonly last: number; readonly timestampMs: number };
+
+type Spec = Omit<OffsetQuery, 'topic' | 'partition' | 'topicId'>;
+type Query = TopicPartition & Spec & { readonly topicId: string | undefined };
+
+const queryOf = ({ topic, partition, topicId }: LookupPartition, spec: Spec): Query => ({
+  topic,
+  partition,
+  topicId,
+  ...spec,
+});
 
 /**
  * Asks partition leaders for offsets. Retries partitions without a leader, and unknown partitions
@@ -55,7 +66,37 @@ export class OffsetLookup {
     return this.#find(partitions, from, options, true);
   }
 
-  /** The offsets `count` before `ends`, or the first ones; undefined where either is not known. */
+  /**
+   * Where the partitions end now, once the transactions that are open now have ended. Undefined
+   * for partitions whose leaders have not responded in time.
+   *
+   * @param transactionMs how long those transactions may take
+   */
+  async findEnds(
+    partitions: readonly LookupPartition[],
+    options: OffsetLookupOptions,
+    transactionMs: number,
+  ): Promise<(number | undefined)[]> {
+    const latest = partitions.map((each) => queryOf(each, { latest: true }));
+    const answers = await this.#answers(latest, options, true);
+    const held = latest.filter((_, at) => answers[at]?.highWatermark !== undefined);
+    const ends = new Map(answers.map((each) => [each && partitionName(each), each?.highWatermark]));
+    const hasEnded = (answer: OffsetAnswer, { isLate }: Waited): boolean => {
+      const name = partitionName(answer);
+      if (answer.offset >= ends.get(name)!) return true;
+      if (!isLate) return false;
+      const text = `an open transaction keeps ${name} from being read to its end, from offset ${answer.offset} on; see "varve transaction list"`;
+      throw new VarveError('REQUEST_TIMED_OUT', text);
+    };
+    if (held.length > 0)
+      await this.#answers(held, { ...options, timeoutMs: transactionMs }, false, hasEnded);
+    return answers.map((each) => each?.highWatermark ?? each?.offset);
+  }
+
+  /**
+   * Where the last `count` records before `ends` begin, or the first offsets; undefined where
+   * either is not known. Markers and aborted records count only with `read_uncommitted`.
+   */
   async countBack(
     partitions: readonly LookupPartition[],
     ends: readonly (number | undefined)[],
@@ -65,10 +106,24 @@ export class OffsetLookup {
   ): Promise<(number | undefined)[]> {
     const answered = partitions.filter((_, at) => ends[at] !== undefined);
     const firsts = (await this.#find(answered, 'earliest', options, someAreEnough)).values();
-    return ends.map((end) => {
+    const searches = ends.map((end, at) => {
       const first = end === undefined ? undefined : firsts.next().value;
-      return first === undefined ? undefined : Math.max(first, end! - count);
+      if (first === undefined) return undefined;
+      return { place: partitions[at]!, search: new LastRecords(first, end!, count) };
     });
+    let open = options.readCommitted ? searches.filter((each) => each !== undefined) : [];
+    for (;;) {
+      open = open.filter(({ search }) => !search.isOver);
+      if (open.length === 0) return searches.map((each) => each?.search.start);
+      const queries = open.map(({ place, search }) =>
+        queryOf(place, { latest: true, countFrom: search.start }),
+      );
+      const answers = await this.#answers(queries, options, false);
+      for (const [at, { search }] of open.entries()) {
+        const { offset, recordCount = offset - search.start } = answers[at]!;
+        search.learn(offset - search.start - recordCount);
+      }
+    }
   }
 
   async #find(
@@ -99,33 +154,43 @@ export class OffsetLookup {
 
   async #ask(
     partitions: readonly LookupPartition[],
-    spec: Omit<OffsetQuery, 'topic' | 'partition' | 'topicId'>,
-    { timeoutMs, signal, readCommitted }: OffsetLookupOptions,
+    spec: Spec,
+    options: OffsetLookupOptions,
     someAreEnough: boolean,
   ): Promise<(number | undefined)[]> {
     const markers = new MarkerWait();
+    const queries = partitions.map((each) => queryOf(each, spec));
+    const answers = await this.#answers(queries, options, someAreEnough, (answer, waited) =>
+      markers.isOver(answer, waited),
+    );
+    return answers.map((answer) => answer && markers.offsetOf(answer));
+  }
+
+  /** @param isOver false to ask again */
+  async #answers(
+    queries: readonly Query[],
+    { timeoutMs, signal, readCommitted }: OffsetLookupOptions,
+    someAreEnough: boolean,
+    isOver: (answer: OffsetAnswer, waited: Waited) => boolean = () => true,
+  ): Promise<(OffsetAnswer | undefined)[]> {
     const unknown = new UnknownWait();
     const responses = await this.#leaders[someAreEnough ? 'callSome' : 'call'](
       adminMethods.listOffsets,
-      partitions,
+      queries,
       (some) => ({
         // A broker that lags behind may still lead an older topic of the same name.
-        partitions: some.map(({ topic, partition, topicId }) => ({
-          topic,
-          partition,
-          ...spec,
-          topicId: this.#idOf(topic, topicId),
+        partitions: some.map((each) => ({
+          ...each,
+          topicId: this.#idOf(each.topic, each.topicId),
         })),
         readCommitted,
       }),
       (response: OffsetAnswer, waited: Waited) =>
-        this.#isAnswered(response, waited, unknown) && markers.isOver(response, waited),
+        this.#isAnswered(response, waited, unknown) && isOver(response, waited),
       { timeoutMs, signal },
     );
     return responses.map((response) =>
-      VarveError.is(response) || response.error !== undefined
-        ? undefined
-        : markers.offsetOf(response),
+      VarveError.is(response) || response.error !== undefined ? undefined : response,
     );
   }
 

@@ -5,6 +5,7 @@ import type { Client } from '../../client/api/client.ts';
 import type { Consumer } from '../../client/api/consumer.ts';
 import type { ConsumerRecord } from '../../client/api/records.ts';
 import type { ClientEnv } from '../../client/client-env.ts';
+import { UNTIL_READABLE_END } from '../../client/consumer/consumer-options.ts';
 import { errorText } from '../../client/error-text.ts';
 import { VarveError } from '../../client/errors.ts';
 import { recordFields } from '../../codec/record-text.ts';
@@ -264,7 +265,7 @@ const consumerAt = (
   client.consumer({
     topics: [{ topic, partition }],
     from: { offset },
-    until: 'end',
+    ...UNTIL_READABLE_END,
     // Retention may delete records while a page is read.
     onOutOfRange: 'earliest',
     prefetchBytes: 512 * 1024,

@@ -1,3 +1,4 @@
+import { UNTIL_READABLE_END } from '../../../src/client/consumer/consumer-options.ts';
 import { answered } from '../actors/scene.ts';
 import { fetchAsKafka } from '../transactions/committed-reads.ts';
 import { passing, STRINGS } from '../whole/company.ts';
@@ -24,7 +25,7 @@ export async function replay(
   await using consumer = stage.client.consumer({
     topics: [topic],
     from: { offset: from },
-    until: 'end',
+    ...UNTIL_READABLE_END,
     onOutOfRange: 'error',
     rack,
     ...STRINGS,

@@ -1,6 +1,7 @@
 import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { CallOptions } from '../../../src/client/api/calls.ts';
 import type { Client } from '../../../src/client/api/client.ts';
+import { UNTIL_READABLE_END } from '../../../src/client/consumer/consumer-options.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { PartitionLog } from '../../../src/coordinator/partition-log.ts';
 import { partitionOfKey } from '../../../src/coordinator/shard-topic.ts';
@@ -336,7 +337,7 @@ export class TransactionLoad implements ClusterLoad {
     const consumer = this.#client.consumer({
       topics,
       from: 'earliest',
-      until: 'end',
+      ...UNTIL_READABLE_END,
       value: 'string',
     });
     return (await Array.fromAsync(consumer)).map(({ value }) => value!);

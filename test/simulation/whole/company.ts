@@ -1,4 +1,5 @@
 import type { Client } from '../../../src/client/api/client.ts';
+import { UNTIL_READABLE_END } from '../../../src/client/consumer/consumer-options.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { emptyImage, type MetadataImage } from '../../../src/metadata/image.ts';
 import { connected, type Scene, sleep } from '../actors/scene.ts';
@@ -198,7 +199,7 @@ export async function readTopic(client: Client, topic: string) {
   await using consumer = client.consumer({
     topics: [topic],
     from: 'earliest',
-    until: 'end',
+    ...UNTIL_READABLE_END,
     onOutOfRange: 'earliest',
     ...STRINGS,
   });

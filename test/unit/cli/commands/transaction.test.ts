@@ -46,14 +46,17 @@ test('readers are told when an open transaction hides records', async () => {
   const { cli, leaveOpen, send, pass } = await world();
   await send([0], 'out');
   await cli('consume out --group g --max-records 1');
-  const end = await leaveOpen('late');
+  const end = await leaveOpen('late', 'out', { transactionTimeoutMs: 120_000 });
   await pass(2_000);
-  const lines = ['consume out --until-end', 'group describe g'];
-  for (const line of lines) expect((await cli(line)).stderr).toContain('newer records of out-0');
+  expect((await cli('group describe g')).stderr).toContain('newer records of out-0');
+  expect((await cli('consume out --until-end')).stderr).toContain(
+    'an open transaction keeps out-0',
+  );
   expect((await cli('consume out --until-end --partition 1')).stderr).toBe('');
   await end(true);
   await pass(500);
-  for (const line of lines) expect((await cli(line)).stderr).toBe('');
+  expect((await cli('group describe g')).stderr).toBe('');
+  expect((await cli('consume out --last 1 --until-end')).stdout).toBe('"late"\n');
 });
 
 test('a hanging transaction is found, and the printed command frees the readers', async () => {

@@ -18,13 +18,34 @@ async function withOpenEnd() {
 
 const OUT = { topic: 'out', partition: 0 };
 
-test('a consumer reads to the open transaction, and just after its commit to the end', async () => {
+test('a look at the readable records ends at the open transaction, and after its commit at the end', async () => {
   const { values, end } = await withOpenEnd();
   expect(await values()).toEqual([1]);
   expect(await values('out', { isolation: 'read_uncommitted' })).toEqual([1, 2, 3, 4]);
   expect(await values('out', { from: { offset: 5 } })).toEqual([]);
   await end(true);
   expect(await values()).toEqual([1, 3, 4]);
+});
+
+test("`until: 'end'` waits for an open transaction, and fails if that does not end", async () => {
+  const { client, end, pass, run, send, failure } = await withOpenEnd();
+  const read = (more) =>
+    Array.fromAsync(client.consumer({ topics: ['out'], until: 'end', value: 'json', ...more }));
+  expect((await failure(read({ requestTimeoutMs: 1_000 }))).message).toContain('open transaction');
+  const reading = read();
+  await pass(7_000);
+  await send([5], 'out');
+  await end(true);
+  expect((await run(reading)).map(({ value }) => value)).toEqual([1, 3, 4]);
+});
+
+test('`last` counts neither markers nor aborted records', async () => {
+  const { values, leaveOpen } = await transactionWorld();
+  for (const value of [1, 2, 3, 4, 5, 6, 7, 8]) await (await leaveOpen(value))(value <= 4);
+  for (const last of [0, 1, 2, 3, 4, 5])
+    expect(await values('out', { from: { last } })).toEqual(
+      [1, 2, 3, 4].slice(Math.max(0, 4 - last)),
+    );
 });
 
 test('a look-up of the end waits a moment for markers, and leaves out what comes meanwhile', async () => {
@@ -115,7 +136,7 @@ test('a member passes markers and aborted records, has no lag, and may seek into
   expect([seen, await offsets()]).toEqual([[1, 4], [7]]);
 });
 
-test('`caughtUp` of tests and `varve consume` end before an open transaction', async () => {
+test('`caughtUp` of tests ends before an open transaction', async () => {
   const broker = await startBroker({ topics: { in: 1, out: 1 } });
   const client = await broker.connect();
   const end = Promise.withResolvers<void>();
@@ -138,16 +159,8 @@ test('`caughtUp` of tests and `varve consume` end before an open transaction', a
     out.send({ topic: 'out', value }),
   );
   await broker.caughtUp('g', { topics: ['in'] });
-  for (const topic of ['in', 'out']) {
-    const { stdout } = await command([
-      'consume',
-      topic,
-      '--until-end',
-      '--brokers',
-      broker.address,
-    ]);
-    expect(stdout).toBe('committed\n');
-  }
+  const { stdout } = await command(['consume', 'out', '--until-end', '--brokers', broker.address]);
+  expect(stdout).toBe('committed\n');
 });
 
 test('the lag of a member counts neither markers nor aborted records', async () => {

@@ -1,3 +1,4 @@
+import { UNTIL_READABLE_END } from '../../../../src/client/consumer/consumer-options.ts';
 import { delay } from '../../../../src/env/abortable.ts';
 import { Errors, type ProtocolError } from '../../../../src/model/errors.ts';
 import { rpcStatusOfError } from '../../../../src/rpc/error-message.ts';
@@ -30,7 +31,7 @@ export async function transactionWorld(partitionCount = 1, options: ClusterOptio
         client.consumer({
           topics: [topic],
           from: 'earliest',
-          until: 'end',
+          ...UNTIL_READABLE_END,
           value: 'json',
           ...more,
         }),

@@ -23,7 +23,8 @@ export const groupCalls: UnaryCall[] = unaryCalls(unaryMethods, {
   async describeGroup({ groupId }, broker) {
     const committed = await broker.fetchOffsets(groupId);
     const offsets = committed.map(({ partition, ...offset }) => ({ ...partition, ...offset }));
-    return { ...(await describe(broker, groupId)), offsets };
+    const hasHiddenOffsets = offsets.length === 0 && (await broker.hasOnlyHiddenOffsets(groupId));
+    return { ...(await describe(broker, groupId)), offsets, hasHiddenOffsets };
   },
   async resetOffsets({ groupId, offsets, restoreEpoch }, broker) {
     const outside = { memberId: '', instanceId: null, generation: -1 };

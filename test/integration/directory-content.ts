@@ -90,7 +90,9 @@ async function readGroupOffsets(client: Client): Promise<string[]> {
   const described = await Promise.all(groups.map(({ groupId }) => admin.describeGroup(groupId)));
   return described
     .flatMap(({ groupId, partitions }) =>
-      partitions.map((each) => `${groupId} ${each.topic}-${each.partition} ${each.offset}`),
+      partitions
+        .filter(({ offset }) => offset >= 0)
+        .map((each) => `${groupId} ${each.topic}-${each.partition} ${each.offset}`),
     )
     .sort();
 }

@@ -348,7 +348,11 @@ test('offsets of a run that was given up do not outlast the cut-over', async () 
   const offsets = async () => {
     const { groups } = await world.client.admin().listGroups();
     const all = await Promise.all(groups.map((g) => world.client.admin().describeGroup(g.groupId)));
-    return all.flatMap((g) => g.partitions.map(({ partition }) => `${g.groupId} ${partition}`));
+    return all.flatMap((g) =>
+      g.partitions
+        .filter(({ offset }) => offset >= 0)
+        .map(({ partition }) => `${g.groupId} ${partition}`),
+    );
   };
   const run = world.start('t --finish');
   run.input.end();

@@ -14,7 +14,9 @@ import {
 import { entryOf, finished, LineOutput, TemporaryFolder } from '../support/processes.ts';
 
 const offsetsOf = async (client, group) =>
-  (await client.admin().describeGroup(group)).partitions.map(({ offset }) => offset);
+  (await client.admin().describeGroup(group)).partitions
+    .filter(({ offset }) => offset >= 0)
+    .map(({ offset }) => offset);
 
 test('topics arrive with their offsets, settings and groups, and Kafka is only read', async () => {
   const configs = {

@@ -42,7 +42,7 @@ export async function checkLevel8(client: Client): Promise<void> {
   deepStrictEqual(
     {
       values: await valuesOf(client, 'imported'),
-      offsets: partitions.map(({ offset }) => offset),
+      offsets: partitions.filter(({ offset }) => offset >= 0).map(({ offset }) => offset),
     },
     { values: IMPORTED.slice(1), offsets: [2] },
   );

@@ -284,6 +284,11 @@ export class GroupOffsets {
     );
   }
 
+  /** Counts the offsets of deleted topics, too. */
+  hasAny(groupId: string): boolean {
+    return offsetsOf(this.#runtime.committed, groupId).size > 0;
+  }
+
   committedOffset(groupId: string, partition: TopicPartition): PartitionOffset | undefined {
     const image = this.#deps.image();
     const stored = findOffset(this.#runtime.committed, groupId, image, partition);

@@ -46,6 +46,8 @@ export interface GroupUseCases {
   ): Promise<readonly ProtocolError[]>;
   commitOffsets(groupId: string, request: CommitRequest): Promise<readonly ProtocolError[]>;
   readonly fetchOffsets: GroupCoordinator['offsets'];
+  /** Whether a group has offsets, and all are of deleted topics. */
+  hasOnlyHiddenOffsets(groupId: string): Promise<boolean>;
   readonly fetchStableOffsets: GroupCoordinator['stableOffsets'];
   /** See `CopyOffsets.beginForKafka`. */
   beginInCopy(groupId: string, topic: string): Promise<KafkaStarts | undefined>;
@@ -138,6 +140,13 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
     needs: describe,
     shows: ({ partition }) => onTopic('Describe', partition.topic),
     run: ({ groups }, ...args) => groups.offsets(...args),
+  },
+  hasOnlyHiddenOffsets: {
+    needs: describe,
+    async run({ groups }, groupId) {
+      const { offsets } = await groups.shardOf(groupId);
+      return offsets.hasAny(groupId) && offsets.list(groupId).length === 0;
+    },
   },
   fetchStableOffsets: {
     needs: describe,

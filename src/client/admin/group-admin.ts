@@ -57,14 +57,18 @@ export class GroupAdmin {
   }
 
   async describe(groupId: string, options: CallOptions): Promise<GroupDescription> {
-    const { state, type, members, offsets } = await this.#describe(groupId, options);
+    const { state, type, members, offsets, hasHiddenOffsets } = await this.#describe(
+      groupId,
+      options,
+    );
     const committed = new Map(offsets.map((each) => [partitionName(each), each]));
     const readers = new Map(
       members.flatMap(({ memberId, partitions }) =>
         partitions.map((each) => [partitionName(each), memberId]),
       ),
     );
-    const all = [...offsets, ...members.flatMap(({ partitions }) => partitions)];
+    const known = [...offsets, ...members.flatMap(({ partitions }) => partitions)];
+    const all = [...known, ...(await this.#partitionsBeside(known, options))];
     const places = [...new Map(all.map((each) => [partitionName(each), each])).values()].sort(
       (a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1),
     );
@@ -73,7 +77,7 @@ export class GroupAdmin {
     );
     const latest = earliest.map((each): OffsetQuery => {
       const { offset = -1 } = committed.get(partitionName(each)) ?? {};
-      return { ...each, at: 'latest', ...(offset >= 0 && { countFrom: offset }) };
+      return { ...each, at: 'latest', countFrom: Math.max(0, offset) };
     });
     const [starts, ends] = await Promise.all([
       this.#offsetsAt(earliest, options),
@@ -96,7 +100,23 @@ export class GroupAdmin {
         lag: ends[at]?.recordCount ?? (endOffset === starts[at]?.offset ? 0 : -1),
       };
     });
-    return { groupId, state, type, members, partitions };
+    const listed = partitions.filter(
+      (each) => each.offset >= 0 || each.memberId !== '' || each.lag !== 0,
+    );
+    const hidden = hasHiddenOffsets && { hasHiddenOffsets };
+    return { groupId, state, type, members, partitions: listed, ...hidden };
+  }
+
+  /** All partitions of the same topics. Records may wait where the group has no offset yet. */
+  async #partitionsBeside(
+    known: readonly TopicPartition[],
+    options: CallOptions,
+  ): Promise<TopicPartition[]> {
+    const names = [...new Set(known.map(({ topic }) => topic))];
+    const topics = names.length === 0 ? [] : await this.#topics.describeTopics(names, options);
+    return topics.flatMap(({ name: topic, partitions }) =>
+      partitions.map(({ partition }) => ({ topic, partition })),
+    );
   }
 
   async resetOffsets(

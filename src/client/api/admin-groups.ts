@@ -35,7 +35,7 @@ export interface GroupPartition extends TopicPartition {
   readonly offset: number;
   /** The end offset of the partition; -1 if its leader does not respond. */
   readonly endOffset: number;
-  /** Committed records that the log still has from `offset` on; -1 if unknown. */
+  /** Committed records that the log still has from `offset` on, or all without one; -1 if unknown. */
   readonly lag: number;
   /** Text that was stored with the offset. */
   readonly metadata: string;
@@ -50,9 +50,12 @@ export interface GroupDescription extends Omit<GroupListing, 'coordinatorId'> {
   /** Empty while nobody reads. */
   readonly members: readonly GroupMember[];
   /**
-   * The partitions that a member reads or that have a committed offset. Sorted by topic and index.
+   * The partitions that a member reads or that have a committed offset, and the others of their
+   * topics that have records. Sorted by topic and index.
    */
   readonly partitions: readonly GroupPartition[];
+  /** Set if all its offsets are of deleted topics. */
+  readonly hasHiddenOffsets?: true;
 }
 
 /** The result of `listGroups`. */

@@ -173,7 +173,8 @@ export class GroupStart {
     const described = await this.#deps.admin
       .describeGroup(this.#settings.session.group, this.#limits)
       .catch(unless('GROUP_ID_NOT_FOUND'));
-    return described?.partitions.some(({ offset }) => offset >= 0) ?? false;
+    if (described === undefined) return false;
+    return described.hasHiddenOffsets ?? described.partitions.some(({ offset }) => offset >= 0);
   }
 
   async #topicNames(): Promise<readonly string[]> {

@@ -96,7 +96,9 @@ export class UndeletedTopic {
         const { partitions } = await answered(this.#scene, (limits) =>
           client.admin().describeGroup(group, limits),
         );
-        const stored = partitions.find(({ topic }) => topic === name)?.metadata;
+        const stored = partitions.find(
+          ({ topic, offset }) => topic === name && offset >= 0,
+        )?.metadata;
         if (stored !== text)
           this.#findings.push(
             `group ${group} has "${stored}" in the undeleted topic, not "${text}"`,

@@ -23,9 +23,13 @@ export function addDescribe(noun: Command, context: CommandContext): void {
         context.errors.tell('note: the lag leaves out topics that you may not describe\n');
       await showOrWatch(options, context, async () => {
         const group = await client.admin().describeGroup(groupId, { signal });
-        if (options.json) await output.writeJson(groupJson(group));
-        else await output.write(groupText(group));
         const topics = new Set(group.partitions.map(({ topic }) => topic));
+        if (options.json) {
+          const described =
+            topics.size === 0 ? [] : await client.admin().describeTopics([...topics], { signal });
+          const ids = new Map(described.map(({ name, topicId }) => [name, topicId]));
+          await output.writeJson(groupJson(group, ids));
+        } else await output.write(groupText(group));
         if (topics.size > 0)
           await tellOpenTransactions(client.admin(), context, ({ topic }) => topics.has(topic));
       });
@@ -38,7 +42,7 @@ const lagOf = ({ partitions }: GroupDescription): number =>
   partitions.reduce((sum, { lag }) => sum + Math.max(0, lag), 0);
 
 /** Numbers that are not known are null. */
-const groupJson = (group: GroupDescription) => ({
+const groupJson = (group: GroupDescription, topicIds: ReadonlyMap<string, string>) => ({
   groupId: group.groupId,
   state: group.state,
   type: group.type,
@@ -52,6 +56,7 @@ const groupJson = (group: GroupDescription) => ({
   })),
   partitions: group.partitions.map((each) => ({
     topic: each.topic,
+    topicId: topicIds.get(each.topic) || null,
     partition: each.partition,
     offset: orNull(each.offset),
     endOffset: orNull(each.endOffset),

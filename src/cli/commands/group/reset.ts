@@ -1,6 +1,8 @@
 import { type Command, Option } from 'commander';
 import { outcomesOf } from '../../../client/admin/failed-items.ts';
+import { VarveError } from '../../../client/errors.ts';
 import type { Admin, OffsetReset } from '../../../client/main.ts';
+import type { TopicPartition } from '../../../model/ids.ts';
 import { printable } from '../../../model/printable.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import {
@@ -55,7 +57,10 @@ export function addReset(noun: Command, context: CommandContext): void {
       throw new CommandError(ExitCode.usage, message);
     }
     await withAdmin(context, options, async (admin, { signal }) => {
-      const resets = stored ?? (await chosen(admin, groupId, options.topic, options.to!, context));
+      const resets =
+        stored === undefined
+          ? await chosen(admin, groupId, options.topic, options.to!, context)
+          : await asStored(admin, groupId, stored, signal);
       const outcomes = await outcomesOf(
         admin.resetGroupOffsets(groupId, resets, {
           signal,
@@ -100,18 +105,58 @@ async function chosen(
   return [...names].map((topic) => ({ topic, to: position }));
 }
 
+/** A partition of the file. */
+interface Stored extends TopicPartition {
+  readonly topicId: unknown;
+  readonly offset: number | null;
+  readonly metadata: string;
+}
+
+/** A partition that had no offset was to be read from its first record. */
+async function asStored(
+  admin: Admin,
+  groupId: string,
+  stored: readonly Stored[],
+  signal: AbortSignal,
+): Promise<OffsetReset[]> {
+  const ids = new Map(stored.map(({ topic, topicId }) => [topic, topicId]));
+  const topics = ids.size === 0 ? [] : await admin.describeTopics([...ids.keys()], { signal });
+  for (const { name, topicId, restore, error } of topics) {
+    const id = ids.get(name);
+    if (error !== undefined || typeof id !== 'string' || id === topicId) continue;
+    if (restore?.origins.some((origin) => origin.topicId === id)) continue;
+    const message = `the file has the offsets of another topic named ${name}, so they mean other records here; choose a place with --to`;
+    throw new CommandError(ExitCode.refused, message);
+  }
+  const now = await admin.describeGroup(groupId, { signal }).catch((error: unknown) => {
+    if (!VarveError.is(error) || error.code !== 'GROUP_ID_NOT_FOUND') throw error;
+  });
+  const moved = now?.partitions.filter(({ topic, offset }) => ids.has(topic) && offset >= 0) ?? [];
+  // Of two resets of a partition the later one counts.
+  return [
+    ...moved.map(({ topic, partition }) => ({ topic, partition, to: 'earliest' as const })),
+    ...stored.flatMap(({ topic, partition, offset, metadata }) =>
+      offset === null ? [] : { topic, partition, to: { offset }, metadata },
+    ),
+  ];
+}
+
 /** The offsets in what `varve group describe --json` has printed. */
-async function readOffsets(path: string, { env }: CommandContext): Promise<OffsetReset[]> {
+async function readOffsets(path: string, { env }: CommandContext): Promise<Stored[]> {
   const bytes = await env.files.readFile(path);
   try {
     const printed = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
     if (!Array.isArray(printed?.partitions)) throw new Error('it has no partitions');
-    const committed = (printed.partitions as Printed[]).filter(({ offset }) => offset !== null);
-    return committed.map(({ topic, partition, offset, metadata = '' }) => {
-      if (typeof topic !== 'string' || !isIndex(partition) || !isIndex(offset)) {
+    return (printed.partitions as Printed[]).map((each) => {
+      const { topic, topicId, partition, offset, metadata = '' } = each;
+      if (
+        typeof topic !== 'string' ||
+        !isIndex(partition) ||
+        !(offset === null || isIndex(offset))
+      ) {
         throw new Error('a partition lacks its topic, index or offset');
       }
-      return { topic, partition, to: { offset }, metadata: String(metadata) };
+      return { topic, topicId, partition, offset, metadata: String(metadata) };
     });
   } catch (cause) {
     const message = `${path} is not what \`varve group describe GROUP --json\` prints: ${(cause as Error).message}`;
@@ -120,7 +165,7 @@ async function readOffsets(path: string, { env }: CommandContext): Promise<Offse
 }
 
 /** A partition entry of that JSON, not validated yet. */
-type Printed = Readonly<Record<'topic' | 'partition' | 'offset' | 'metadata', unknown>>;
+type Printed = Readonly<Record<keyof Stored, unknown>>;
 
 const isIndex = (value: unknown): value is number =>
   Number.isSafeInteger(value) && Number(value) >= 0;

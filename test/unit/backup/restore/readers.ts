@@ -1,7 +1,9 @@
 import { type BackupWorld, strings } from '../backup-world.ts';
 
 export async function offsetsOf({ run, admin }: BackupWorld, group: string): Promise<number[]> {
-  return (await run(admin.describeGroup(group))).partitions.map(({ offset }) => offset);
+  return (await run(admin.describeGroup(group))).partitions
+    .filter(({ offset }) => offset >= 0)
+    .map(({ offset }) => offset);
 }
 
 /** Works off a queue, and returns the values with their attempts. */

@@ -101,7 +101,7 @@ test('a group with members is shown with them, and left alone', async () => {
   expect({ state, type }).toEqual({ state: 'Stable', type: 'consumer' });
   const [{ memberId, partitions: reads }] = members;
   expect(reads).toEqual([0, 1].map((partition) => ({ topic, partition })));
-  const unread = { offset: -1, endOffset: 3, lag: -1, committedMs: -1, memberId };
+  const unread = { offset: -1, endOffset: 3, lag: 3, committedMs: -1, memberId };
   expect(partitions).toMatchObject([unread, unread]);
   for (const validateOnly of [true, false]) {
     const reset = admin.resetGroupOffsets(group, [{ topic, to: 'latest' }], { validateOnly });
@@ -120,7 +120,10 @@ test('offsets are deleted by topic or partition, and then the group', async () =
   expect(await outcomesOf(admin.deleteGroupOffsets(group, ['none']))).toEqual([]);
   const deleted = await admin.deleteGroupOffsets(group, [{ topic, partition: 1 }]);
   expect(deleted).toEqual([{ topic, partition: 1, error: undefined }]);
-  expect((await admin.describeGroup(group)).partitions).toMatchObject([{ partition: 0 }]);
+  expect((await admin.describeGroup(group)).partitions).toMatchObject([
+    { offset: 3, lag: 0 },
+    { offset: -1, lag: 3 },
+  ]);
   await reset({ topic, to: 'latest' });
   expect(await admin.deleteGroupOffsets(group, [topic])).toHaveLength(2);
   await reset({ topic, to: 'latest' });

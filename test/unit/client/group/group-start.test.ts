@@ -51,3 +51,17 @@ test.each([
   expect(member.assignment.map(({ topic }) => topic).sort()).toEqual(expected);
   expect(warnings()).toEqual([]);
 });
+
+test('a stopped group from latest reads all of a topic that was made again', async () => {
+  const { admin, send, join, pass, run } = await groupWorld();
+  const first = join({ from: 'latest' });
+  valuesOf(first);
+  await pass(1_000);
+  await run(first.close());
+  await run(admin.deleteTopic('t'));
+  await run(admin.createTopic({ name: 't', partitionCount: 1 }));
+  await send(numbers(0, 5));
+  const values = valuesOf(join({ from: 'latest' }));
+  await pass(2_000);
+  expect(values).toEqual(numbers(0, 5));
+});

@@ -112,6 +112,7 @@ export interface DescribeGroupResponse {
   readonly type: string;
   readonly members: readonly GroupMember[];
   readonly offsets: readonly GroupOffset[];
+  readonly hasHiddenOffsets: boolean;
 }
 
 export interface GroupMember {

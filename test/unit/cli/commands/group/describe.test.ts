@@ -25,11 +25,11 @@ test('a group is shown with its members and how far each partition is behind', a
   const [member] = /varve-[\w-]{22}/.exec(stdout);
   const lines = stdout.split('\n');
   expect(lines.slice(0, 6)).toEqual([
-    'g: Stable, lag 2 in 2 of 3 partitions',
+    'g: Stable, lag 3',
     'TOPIC   PARTITION  OFFSET  END  LAG  MEMBER',
     `empty           0       -    0    0  ${member}`,
     `orders          0       1    3    2  ${member}`,
-    `orders          1       -    1    -  ${member}`,
+    `orders          1       -    1    1  ${member}`,
     'MEMBER                        CLIENT  HOST             READS',
   ]);
   expect(lines[6]).toMatch(
@@ -38,11 +38,12 @@ test('a group is shown with its members and how far each partition is behind', a
     ),
   );
   const json = JSON.parse((await run(['group', 'describe', 'g', '--json'])).stdout);
-  expect(json).toMatchObject({ groupId: 'g', state: 'Stable', type: 'consumer', lag: 2 });
+  expect(json).toMatchObject({ groupId: 'g', state: 'Stable', type: 'consumer', lag: 3 });
   expect(json.members).toMatchObject([{ memberId: member, partitions: { length: 3 } }]);
   expect(json.partitions.slice(1)).toEqual([
     {
       topic: 'orders',
+      topicId: expect.any(String),
       partition: 0,
       offset: 1,
       endOffset: 3,
@@ -53,10 +54,11 @@ test('a group is shown with its members and how far each partition is behind', a
     },
     {
       topic: 'orders',
+      topicId: expect.any(String),
       partition: 1,
       offset: null,
       endOffset: 1,
-      lag: null,
+      lag: 1,
       memberId: member,
       metadata: '',
       committedMs: null,

@@ -45,6 +45,24 @@ test.each([
   expect(await offsets('to')).toEqual([offset]);
 });
 
+test('records wait in a partition without an offset, also after an undo of a reset', async () => {
+  await run(['topic', 'create', 'u', '--partitions', '2']);
+  await run(['produce', 'u', '--partition', '1'], { input: 'a\nb\n' });
+  await reset('undone', '--topic', 'u:0', '--to', 'latest');
+  const { stdout } = await run(['group', 'describe', 'undone', '--json']);
+  expect(JSON.parse(stdout).lag).toBe(2);
+  const env = memoryEnv();
+  const file = await env.files.open('/before.json', 'create');
+  await file.write(0, [Buffer.from(stdout)]);
+  await file.close();
+  const undo = () => run(['group', 'reset', 'undone', '--from-file', '/before.json'], { env });
+  await reset('undone', '--to', 'latest');
+  expect([(await undo()).code, await offsets('undone')]).toEqual([0, [0, 0]]);
+  await client.admin().deleteTopic('u');
+  await run(['topic', 'create', 'u', '--partitions', '2']);
+  expect((await undo()).stderr).toContain('another topic named u');
+});
+
 test('what describe --json has printed is put back, also to another group', async () => {
   const resets = [{ topic: 't', partition: 0, to: { offset: 2 }, metadata: 'käufe' }];
   await client.admin().resetGroupOffsets('before', resets);

@@ -1,6 +1,5 @@
 import type { Subject } from '../../access/decision.ts';
 import { COORDINATOR_TOPICS, type MetadataImage, topicByName } from '../../metadata/image.ts';
-import { decodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';
 import type { Archive } from '../archive.ts';
@@ -8,6 +7,7 @@ import type { Cluster, Snapshot } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
 import { checkFiles } from '../file-check.ts';
 import type { Manifest } from '../manifest.ts';
+import { checkLevel, metadataOf } from './backup-metadata.ts';
 import { topicsLeft } from './capacity.ts';
 import { type ErasedKeys, findErased } from './erased-keys.ts';
 import { topicsOnceNamed } from './live-topics.ts';
@@ -86,6 +86,7 @@ export async function inspect(
   const all = promotion?.selection ?? (await select(archive, ids, options));
   const selection = { ...all, topics: topicsLeft(image, all, options) };
   const { manifest, topics } = selection;
+  if (hasState(options)) checkLevel(image, manifest);
   const state = manifest.topics.filter(
     ({ name }) => hasState(options) && COORDINATOR_TOPICS.has(name),
   );
@@ -163,9 +164,6 @@ const reuseWarnings = async (
   ...(await divergenceWarnings(archive, selection, options, unread)),
   ...((await deadLetterWarnings(archive, selection).catch(unread.note)) ?? []),
 ];
-
-const metadataOf = ({ metadata }: Manifest): MetadataRecord[] =>
-  metadata.map((text) => decodeMetadataRecord(Buffer.from(text, 'base64')));
 
 async function metadataAfter(
   archive: Archive,

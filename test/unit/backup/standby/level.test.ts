@@ -1,0 +1,26 @@
+import { expect, test } from 'vitest';
+import { LOWEST_LEVEL } from '../../../../src/model/features.ts';
+import { atLevel, upgrade } from '../../../support/older-level.ts';
+import { backupWorld } from '../backup-world.ts';
+import { startFollower } from './two-sites.ts';
+
+const NEEDS = 'needs metadata.version 9, and this cluster is at 8';
+
+test('a cluster below the level of a backup neither follows nor plans to restore it', async () => {
+  const original = await backupWorld();
+  const { run, admin } = original;
+  await original.cluster.addTopic('t');
+  await run(admin.createQueue('q', { topics: ['t'] }));
+  await original.send('t', ['a=waits']);
+  // Only level 9 can say that this job outlasts the filter.
+  await run(admin.createQueue('q', { topics: ['t'], filter: { key: 'b' } }));
+  const { id } = await original.backUp();
+
+  const standby = await atLevel(LOWEST_LEVEL, () => original.another({ seed: 2 }));
+  await expect(standby.restore({ dryRun: true })).rejects.toThrow(NEEDS);
+  const follower = startFollower(standby, standby.client);
+  expect(await follower.next().catch(({ message }) => message)).toContain(NEEDS);
+  follower.abort();
+  await upgrade(standby);
+  expect(await startFollower(standby, standby.client).next()).toBe(id);
+});

@@ -98,13 +98,12 @@ test('a node of 0.4.0 stops leading when a majority has raised the level', async
   ]);
 });
 
-test('a new node waits while a controller of 0.5.0 has a registered node of 0.4.0', async () => {
-  await using old = await oldCluster();
-  const { cluster, restart } = old;
-  const folder = `${cluster.folder.path}/previous`;
+/** Nodes 1 and 2 run 0.5.0, node 1 is the controller, and node 3 still runs 0.4.0. */
+async function halfUpdated(old): Promise<string> {
+  const folder = `${old.cluster.folder.path}/previous`;
   mkdirSync(folder);
   const previous = releasedProgram(folder, '94f43c79');
-  for (const id of [1, 2]) await (await restart(id, previous)).started;
+  for (const id of [1, 2]) await (await old.restart(id, previous)).started;
   await until('node 1 is the controller', async () => {
     await old.client
       .admin()
@@ -112,9 +111,26 @@ test('a new node waits while a controller of 0.5.0 has a registered node of 0.4.
       .catch(() => {});
     return (await old.client.admin().describeQuorum()).leaderId === 1;
   });
+  return previous;
+}
+
+test('a node of 0.4.0 that is gone does not hold up the raise under a controller of 0.5.0', async () => {
+  await using old = await oldCluster();
+  await halfUpdated(old);
+  await old.cluster.node(3).stop();
+  await (await old.restart(2)).started;
+  await using client = await old.cluster.connect(2);
+  await client.producer().send({ topic: 'all', value: 'new' });
+  expect(await valuesOf(client, 'all')).toEqual(['old', 'new']);
+});
+
+test('a new node waits while a controller of 0.5.0 has a node of 0.4.0 in service', async () => {
+  await using old = await oldCluster();
+  const { cluster, restart } = old;
+  const previous = await halfUpdated(old);
   const added = await cluster.add(4);
   const started = added.start();
-  await untilNotReady(added, 'broker 3 supports levels 2 to 7');
+  await untilNotReady(added, `node 3 ${ADVICE}`);
   await (await restart(3, previous)).started;
   await started;
   await using client = await cluster.connect(4);

@@ -50,7 +50,7 @@ const configChanges = {
   response: topics(codecs.toChangedTopic, codecs.fromChangedTopic),
 };
 
-/** How these operations travel. Released nodes read and write the same messages. */
+/** How these operations travel. Nodes of 0.5.0 read and write the same messages. */
 export const mappings: Mappings = {
   createTopics: {
     request: checked(codecs.toNewTopic, codecs.fromNewTopic),

@@ -22,6 +22,8 @@ export const needsRaise = (image: MetadataImage): boolean => metadataLevel(image
  *
  * It does not wait for brokers that cannot read that level. They are fenced, until they register
  * again with a newer version.
+ *
+ * @param policy missing for a stopped node. A super user then counts as an ordinary one
  */
 export function raise(plan: ChangePlan, policy?: AccessPolicy): void {
   const from = metadataLevel(plan.image);

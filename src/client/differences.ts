@@ -37,8 +37,12 @@ export function lostInJson(value: unknown, depth = 0): Loss | undefined {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return undefined;
   if (typeof value !== 'object') return Number.isFinite(value) ? undefined : lossOf(value);
   if (depth === MAX_DEPTH) return TOO_DEEP;
-  if ('toJSON' in value && typeof value.toJSON === 'function')
-    return types.isDate(value) && Number.isNaN(value.getTime()) ? INVALID_DATE : undefined;
+  if ('toJSON' in value && types.isDate(value))
+    return Number.isNaN(value.getTime()) ? INVALID_DATE : undefined;
+  if ('toJSON' in value && typeof value.toJSON === 'function') {
+    const json: unknown = value.toJSON();
+    if (json !== value) return json === undefined ? undefined : lostInJson(json, depth + 1);
+  }
   if (Array.isArray(value)) {
     for (const item of value) {
       const lost = lostInJson(item, depth + 1);

@@ -69,7 +69,7 @@ export function schemaEncoder(
     if (read.issues !== undefined) {
       const issues = describeIssues(read.issues);
       return {
-        message: `the schema could not read the stored ${what} back (${issues}): ${remedyOf(stored, parsed)}`,
+        message: `the schema could not read the stored ${what} back (${issues}): ${remedyOf(stored, parsed, stored === output)}`,
       };
     }
     const [change] = store === 'input' ? [] : differences(output, read.value);
@@ -80,11 +80,11 @@ export function schemaEncoder(
       message: `${readsAs(what, change)}; the schema must read what is stored back unchanged`,
     };
   };
-  const remedyOf = (stored: unknown, parsed: unknown): string => {
+  const remedyOf = (stored: unknown, parsed: unknown, isOutput: boolean): string => {
     const [change] = differences(stored, parsed);
     if (change !== undefined)
       return `JSON turns ${what}${change.place} from ${kindOf(change.was)} into ${kindOf(change.is)}, so let the schema read that, as \`z.coerce.date()\` does for a Date`;
-    return store === 'output'
+    return isOutput && (store === 'output' || isSamePlainJson(stored, parsed))
       ? "it must accept its own output; or give `store: 'input'`"
       : 'JSON leaves out a field that is undefined, so make it optional, or give null';
   };

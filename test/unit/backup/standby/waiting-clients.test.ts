@@ -193,8 +193,10 @@ async function interruptPromotion(standby: BackupWorld): Promise<void> {
 test('a standby refuses to alter a topic, except for the settings of its replicas', async () => {
   const { standby, promote } = await followed();
   const { admin, run } = standby;
-  const [grown] = await run(admin.createPartitions([{ name: 't', totalCount: 3 }]));
-  const [kept] = await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': -1 } }]));
+  const [grown] = await run(outcomesOf(admin.createPartitions([{ name: 't', totalCount: 3 }])));
+  const [kept] = await run(
+    outcomesOf(admin.alterConfigs([{ name: 't', set: { 'retention.ms': -1 } }])),
+  );
   const [own] = await run(
     outcomesOf(admin.alterConfigs([{ name: 't', set: { 'min.insync.replicas': 1 } }])),
   );

@@ -96,6 +96,7 @@ test.for([
   [{ cause: new Error('no') }, 'value.cause is an Error'],
   [new Sealed(), 'value is a Sealed'],
   [{ at: new Date(Number.NaN) }, 'value.at is an invalid Date'],
+  [{ total: { toJSON: () => ({ n: Number.NaN }) } }, 'value.total.n is NaN'],
   [circular, 'value is circular'],
 ])('what JSON would lose is refused by its place: %#', async ([value, text]) => {
   const { client } = await keysWorld();

@@ -66,6 +66,7 @@ export interface QueuesDeps
   readonly replicas: Pick<ReplicaManager, 'image' | 'partition' | 'find'>;
   readonly metadata: { reached(position: number, signal: AbortSignal): Promise<void> };
   readonly produce: Produce;
+  readonly findGroupProgress: QueueStateService['findGroupProgress'];
   readonly peerChannels: PeerChannels;
 }
 
@@ -117,6 +118,7 @@ export class Queues implements TopicListener {
       findBusyKeys: (request) => this.coordinator.findBusyKeys(request),
       reachMetadata: ({ position }) => this.#reach(position).then(() => ({})),
       recallJobs: (request) => this.#recallHere(request),
+      findGroupProgress: deps.findGroupProgress,
       findQueueStarts: async (request) => ({ starts: await findLedStarts(replicas, request) }),
     };
     this.#peers = new Peers(queuePeerMethods, this.service, deps);

@@ -17,7 +17,8 @@ export interface QueueSpec {
   readonly topics: readonly string[];
   /**
    * Where the queue begins in the topics that are new to it. Without it, that is the first record,
-   * or the end of the copied events in the copy of an event store that the queue has read.
+   * or the end of the copied events in the copy of an event store that the queue has read. A new
+   * queue begins at the offsets of the consumer group of its name, which must have no members.
    */
   readonly from?: StartPosition;
   /** With `'key'` a job begins only when the previous one of its key and partition is finished. */

@@ -129,3 +129,20 @@ test('until the upgrade a declaration replaces all settings, and says what that 
   expect(await declare(only('charge'))).toMatchObject({ order: 'none', ...only('charge') });
   expect(warnings()).toEqual([expect.stringMatching(/`order` and any waiting jobs.*upgrade/)]);
 });
+
+test('a new queue goes on where the group of its name has stopped', async () => {
+  const { client, admin, run, failure, pass, send } = await world({}, { nodes: 3 });
+  await send([1, 2]);
+  const consumer = client.consumer({ group: 'g', topics: ['t'] });
+  void consumer.run(() => {});
+  await pass(10_000);
+  const create = (more = {}) => admin.createQueue('g', { topics: ['t'], ...more });
+  expect((await failure(create())).message).toContain('still has members');
+  await run(consumer.close());
+  await send([3]);
+  await run(create());
+  expect((await run(admin.describeQueue('g'))).waiting).toBe(1);
+  await run(admin.deleteQueue('g', { force: true }));
+  await run(create({ from: 'earliest' }));
+  expect((await run(admin.describeQueue('g'))).waiting).toBe(3);
+});

@@ -4,6 +4,16 @@
 /* eslint-disable */
 import type { QueuePartition, QueueStart } from "../../v1/admin.ts";
 
+export interface FindGroupProgressRequest {
+  readonly groupId: string;
+  readonly topics: readonly string[];
+}
+
+export interface FindGroupProgressResponse {
+  readonly starts: readonly QueueStart[];
+  readonly hasMembers: boolean;
+}
+
 export interface QueueLeader {
   readonly queueId: number;
   readonly topicId: string;
@@ -141,4 +151,5 @@ export interface QueueStateService {
   allowJobs(request: AllowJobsRequest): Promise<AllowJobsResponse>;
   findBusyKeys(request: FindBusyKeysRequest): Promise<FindBusyKeysResponse>;
   reachMetadata(request: ReachMetadataRequest): Promise<ReachMetadataResponse>;
+  findGroupProgress(request: FindGroupProgressRequest): Promise<FindGroupProgressResponse>;
 }

@@ -41,7 +41,8 @@ async function measure(
   cleanup.defer(() => nodes.close());
   await Promise.all(nodes.ids.map((id) => nodes.start(id)));
   const client = cleanup.use(await connect({ brokers: nodes.ids.map((id) => nodes.address(id)) }));
-  if (isIndexed) await client.admin().createEventStore(topic);
+  if (isIndexed)
+    await client.admin().createEventStore(topic, { configs: { 'allowed.writes': 'all' } });
   else await client.admin().createTopic({ name: topic, partitionCount: 1 });
 
   const filling = timedPart();

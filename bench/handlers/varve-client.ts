@@ -10,7 +10,7 @@ export const client: BacklogClient = {
   async fill(job) {
     const { topic, work, partitions: partitionCount } = job;
     await using varve = await connect({ brokers: [job.server] });
-    const configs = work === 'replay' ? { 'key.index': 'events' } : {};
+    const configs = work === 'replay' ? { 'key.index': 'events', 'allowed.writes': 'all' } : {};
     for (const name of work === 'pipeline' ? [topic, RESULTS] : [topic])
       await varve.admin().createTopic({ name, partitionCount, configs });
     if (work === 'replay') {

@@ -10,7 +10,7 @@ export async function ensureTopic(client: Client, job: LoadJob): Promise<void> {
   const configs: Record<string, string | number> = {
     // The default, `durable`, waits for an fsync.
     ...(mode === 'no-fsync' ? { durability: 'replicated' } : {}),
-    ...(keyIndex === undefined ? {} : { 'key.index': keyIndex }),
+    ...(keyIndex === undefined ? {} : { 'key.index': keyIndex, 'allowed.writes': 'all' }),
     ...(recordBytes > LARGE_BYTES ? { 'max.message.bytes': 2 * recordBytes } : {}),
   };
   try {

@@ -300,7 +300,7 @@ const ownTopicSettings: SettingGroup<Required<Pick<TopicLogConfig, OwnSetting>>>
     key: 'allowed.writes',
     default: 'all',
     values: ['all', 'appends', 'erasures', 'none'],
-    doc: 'What an event store or a table takes. `appends` refuses plain producers, which check no version. `none` closes an event store, and `erasures` closes it to all but erase markers.',
+    doc: 'What an event store or a table takes. `appends` refuses plain producers, which check no version, and is set when a store or table is created. `none` closes an event store, and `erasures` closes it to all but erase markers.',
   }),
   copySource: setting.text({
     key: 'copy.source',

@@ -67,7 +67,8 @@ test('a copy of a store has its events, ids and erasures, with versions and snap
   await using client = await broker.connect();
   const run = commandsAt(broker.address);
   await run('events create from --snapshots --partitions 3');
-  await run('events create to --snapshots');
+  await run('events create to --snapshots --config allowed.writes=all');
+  await run('topic alter to.snapshots --config allowed.writes=all');
   const [from, to] = ['from', 'to'].map((name) => client.eventStore(name, { value: 'json' }));
   for (const key of 'abcdef') await from.append(key, [1, 2], { expected: 'none', id: `id-${key}` });
   for (const key of 'abcdef') await from.append(key, [3], ANY);
@@ -105,8 +106,9 @@ test('a copy of a store has its events, ids and erasures, with versions and snap
 });
 
 test('the repeat of an append that a copy has split over batches gets its last version', async () => {
-  await using broker = await startBroker({ topics: { to: 'events' } });
+  await using broker = await startBroker();
   await using client = await broker.connect();
+  await client.admin().createEventStore('to', { configs: { 'allowed.writes': 'all' } });
   const [producer, store] = [client.producer(), client.eventStore('to', { value: 'json' })];
   const copy = (value, id) =>
     producer.send({ topic: 'to', key: 'k', value, headers: id ? { 'varve-id': id } : {} });

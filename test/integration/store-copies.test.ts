@@ -143,7 +143,6 @@ test('the commands of the guide run', { timeout: 120_000 }, async () => {
   const script = [
     example('src/manual/guides/move-a-store.md', 'Copy a store'),
     example('src/manual/guides/move-a-store.md', 'Export and import'),
-    example('src/manual/guides/move-a-store.md', 'Refuse plain producers'),
   ].join('');
   for (const line of script
     .replaceAll('wallets.jsonl', `${cluster.folder.path}/$&`)

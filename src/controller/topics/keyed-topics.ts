@@ -33,6 +33,12 @@ type Configs = ReadonlyMap<string, string>;
 export const hasVersions = (configs: Configs): boolean =>
   keyedKind(configs.get(KEY_INDEX)) !== undefined;
 
+/** The settings of a new topic. A plain producer would pass by the versions of a store or table. */
+export const withCheckedWrites = (image: MetadataImage, configs: Configs): Configs =>
+  hasVersions(configs) && !configs.has('allowed.writes') && metadataLevel(image) >= KEPT_JOBS_LEVEL
+    ? new Map(configs).set('allowed.writes', 'appends')
+    : configs;
+
 /** A service creates its store at each start, and would take an empty one for the deleted one. */
 export function checkNoHistory(image: MetadataImage, name: string): Refusal | null {
   if (metadataLevel(image) < KEPT_JOBS_LEVEL) return null;

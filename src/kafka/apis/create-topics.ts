@@ -1,5 +1,7 @@
+import type { ConfigText } from '../../controller/settings/config-changes.ts';
 import type { CreatedTopic, NewTopic } from '../../controller/topics/create-topics.ts';
 import { Errors } from '../../model/errors.ts';
+import { keyedKind } from '../../model/topic-kinds.ts';
 import { type Api, api } from '../api.ts';
 import { configSourceOf, spelled } from '../config-resources.ts';
 import {
@@ -76,11 +78,19 @@ export const createTopics: Api = api(
   },
 );
 
+/** A Kafka client, such as a mirror, can fill the store or table that it makes only by producing. */
+function forProducers(configs: readonly ConfigText[]): readonly ConfigText[] {
+  const isKeyed = configs.some(({ key, value }) => key === 'key.index' && keyedKind(value ?? ''));
+  return isKeyed && !configs.some(({ key }) => key === 'allowed.writes')
+    ? [...configs, { key: 'allowed.writes', value: 'all' }]
+    : configs;
+}
+
 const newTopicOf = (topic: Wanted): NewTopic => ({
   name: topic.name,
   partitionCount: topic.numPartitions,
   replicationFactor: topic.replicationFactor,
-  configs: topic.configs.map(({ name, value }) => ({ key: name, value })),
+  configs: forProducers(topic.configs.map(({ name, value }) => ({ key: name, value }))),
   ...(topic.assignments.length === 0
     ? {}
     : {

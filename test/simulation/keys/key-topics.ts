@@ -21,7 +21,12 @@ export const EVENTS: KeyTopic = {
   name: 'events',
   isTable: false,
   partitionCount: 2,
-  configs: { 'key.index': 'events', 'segment.bytes': '16384', 'index.interval.bytes': '512' },
+  configs: {
+    'key.index': 'events',
+    'allowed.writes': 'all',
+    'segment.bytes': '16384',
+    'index.interval.bytes': '512',
+  },
 };
 
 /**
@@ -37,6 +42,7 @@ export const TABLE: KeyTopic = {
   partitionCount: 1,
   configs: {
     'key.index': 'table',
+    'allowed.writes': 'all',
     'segment.bytes': '16384',
     'min.cleanable.dirty.ratio': '0',
     ...lagOf(COMPACTION_LAG_MS),
@@ -57,7 +63,7 @@ export const SNAPSHOTS: KeyTopic = {
   name: 'events.snapshots',
   isTable: true,
   partitionCount: 1,
-  configs: { 'key.index': 'table', ...lagOf(1_000 * COMPACTION_LAG_MS) },
+  configs: { 'key.index': 'table', 'allowed.writes': 'all', ...lagOf(1_000 * COMPACTION_LAG_MS) },
 };
 
 export const partitionOfKey = ({ partitionCount }: KeyTopic, key: string): number =>

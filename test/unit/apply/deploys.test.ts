@@ -185,7 +185,8 @@ test('a `from: latest` that skips records in an added topic is a warning', async
 
 test.each(['topics', 'tables'])('pruning %s with records is a warning', async (section) => {
   const { run, admin, send } = await queueWorld();
-  await run(apply(admin, `${section}: { s.full: , s.empty: }`));
+  const full = '{ configs: { allowed.writes: all } }';
+  await run(apply(admin, `${section}: { s.full: ${full}, s.empty: }`));
   await send([1], { topic: 's.full', key: 'k' });
   const { warnings } = await run(apply(admin, 'prefixes: s.', true, 0));
   expect(warnings).toEqual([expect.stringContaining('s.full has up to 1 record')]);

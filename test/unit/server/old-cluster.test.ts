@@ -121,6 +121,7 @@ test.for([2 ** 31, 2 ** 32])('groups, queues, keys and aborts pass offset %i', a
 test('the versions of a table pass offset 2^32, and it is compacted', async () => {
   const { servers, client, run, logOn, restart, values } = await oldCluster({
     'key.index': 'table',
+    'allowed.writes': 'all',
     'cleanup.policy': 'compact',
     'max.compaction.lag.ms': '600000',
     'min.compaction.lag.ms': '600000',

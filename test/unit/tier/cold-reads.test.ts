@@ -131,7 +131,7 @@ test('a search for the time of an uploaded record that is on the disk needs no b
 
 test('reads of old keys hold up no other while the bucket is very slow, and end', async () => {
   const { client, run, pass, fill, bucket } = await tierWorld({
-    configs: { 'key.index': 'events' },
+    configs: { 'key.index': 'events', 'allowed.writes': 'all' },
   });
   await fill(310, (n) => ({ key: `${n}` }));
   bucket.fateOf = () => ({ afterMs: 5_000 });
@@ -196,7 +196,9 @@ test('a Kafka reader that fetches once a minute gets old records beside recent o
 
 /** 3 MB in the bucket, and the reads of chunks from then on. The first ten events are ann's. */
 async function largeStore() {
-  const world = await tierWorld({ configs: { 'key.index': 'events', 'segment.bytes': '256KiB' } });
+  const world = await tierWorld({
+    configs: { 'key.index': 'events', 'allowed.writes': 'all', 'segment.bytes': '256KiB' },
+  });
   await world.fill(150, (n) => ({ key: n < 10 ? 'ann' : 'other', value: 'x'.repeat(20_000) }));
   const reads = [];
   world.bucket.fateOf = ({ name }) => void (name.endsWith('.chunk') && reads.push(name));
@@ -286,7 +288,7 @@ test('a rate changes at once, and a reader that has gone leaves little before th
 
 test('a read of a key is no replay where one has passed long ago', async () => {
   const { client, replica, bucket, fill, run, pass } = await tierWorld({
-    configs: { 'key.index': 'events', 'segment.bytes': '256KiB' },
+    configs: { 'key.index': 'events', 'allowed.writes': 'all', 'segment.bytes': '256KiB' },
   });
   await fill(150, (n) => ({ key: n >= 98 && n < 108 ? 'ann' : 'other', value: 'x'.repeat(2e4) }));
   for (let at = 0; at < 130; )

@@ -4,7 +4,7 @@ import { numbers, padded, SWEPT_MS, TIERED } from '../../support/tier-world.ts';
 
 const DAY = 25 * 3_600_000;
 const KEPT = { 'local.retention.bytes': -1, 'local.retention.ms': '1d' };
-const EVENTS = { 'key.index': 'events', 'segment.ms': '1s' };
+const EVENTS = { 'key.index': 'events', 'allowed.writes': 'all', 'segment.ms': '1s' };
 
 test('an erasure reaches the uploads that a recovery has forgotten', async () => {
   const world = await recovered({ ...EVENTS, ...KEPT }, async ({ fill }) => {

@@ -48,7 +48,9 @@ test('a follower that was away begins at the local start, without the bucket', a
 });
 
 test('erased events leave the bucket, and later events of their key stay', async () => {
-  const world = await tierWorld({ configs: { 'key.index': 'events', 'segment.ms': '1s' } });
+  const world = await tierWorld({
+    configs: { 'key.index': 'events', 'allowed.writes': 'all', 'segment.ms': '1s' },
+  });
   const { client, run, pass, objectsWith, jumpWall, replay } = world;
   const store = client.eventStore('t', { value: 'string' });
   const append = (key, text) => run(store.append(key, [padded(text)], { expected: 'any' }));
@@ -116,8 +118,12 @@ test('a topic that exists can be tiered, and turning that off deletes only what 
 
 test.for([
   ['u', { 'cleanup.policy': 'compact,delete' }, 'compaction does not reach'],
-  ['u', { 'key.index': 'table' }, 'compaction does not reach'],
-  ['u', { 'key.index': 'events', 'remote.log.copy.disable': true }, 'markers'],
+  ['u', { 'key.index': 'table', 'allowed.writes': 'all' }, 'compaction does not reach'],
+  [
+    'u',
+    { 'key.index': 'events', 'allowed.writes': 'all', 'remote.log.copy.disable': true },
+    'markers',
+  ],
   ['u', { 'errors.deadletterqueue.group.enable': true }, 'dead letters'],
   ['__u', {}, 'internal topic'],
 ])('topic %s with %o cannot be tiered', async ([name, configs, reason]) => {
@@ -128,7 +134,9 @@ test.for([
 });
 
 test('a tiered topic takes no dead letters, and a store that has evicted stays tiered', async () => {
-  const { admin, run, fill } = await tierWorld({ configs: { 'key.index': 'events' } });
+  const { admin, run, fill } = await tierWorld({
+    configs: { 'key.index': 'events', 'allowed.writes': 'all' },
+  });
   await run(admin.createTopic({ name: 'jobs' }));
   await expect(run(admin.createQueue('q', { topics: ['jobs'], deadLetters: 't' }))).rejects.toThrow(
     'without tiered storage',

@@ -163,7 +163,7 @@ function* warningsOf({ old, target, existing, hasGrown }: CopyPlan): Generator<s
     yield `an append across keys is split if its keys part in ${target.name}, and appendMany refuses such keys there`;
   yield `snapshots and rights stay with ${from}, and projections rebuild; queues and groups that read ${from} continue after the copied events, unless they have a \`from\``;
   if (existing === undefined && isClosed(old) && !target.configs?.['allowed.writes'])
-    yield `${from} is closed already, so ${target.name} gets allowed.writes=all. If ${from} was copied before, ${target.name} will lack the events written to that copy`;
+    yield `${from} is closed already, so ${target.name} gets the allowed.writes of a new store. If ${from} was copied before, ${target.name} will lack the events written to that copy`;
   if (existing !== undefined && !existing.topic.configs['copy.source'])
     yield `${target.name} exists, and keeps its own settings; a group that has begun to read it gets all copied events`;
 }

@@ -105,7 +105,9 @@ test('the late root of a deposed leader is not taken, though it has the highest 
 });
 
 test('uploaded markers erase the events that the objects still have, and versions go on', async () => {
-  const old = await tierWorld({ configs: { 'key.index': 'events', 'segment.ms': '1s' } });
+  const old = await tierWorld({
+    configs: { 'key.index': 'events', 'allowed.writes': 'all', 'segment.ms': '1s' },
+  });
   const append = (world, key, text, expected: unknown = 'any') =>
     world.run(
       world.client.eventStore('t', { value: 'string' }).append(key, [padded(text)], { expected }),

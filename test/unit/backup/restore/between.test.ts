@@ -180,7 +180,11 @@ test.for(['compaction', 'deletion'])(
 );
 
 test('a table comes back in a cluster, alone, and as it was at a time', async () => {
-  const world = await backedUpTable('compact', { 'key.index': 'table' }, 1);
+  const world = await backedUpTable(
+    'compact',
+    { 'key.index': 'table', 'allowed.writes': 'all' },
+    1,
+  );
   const untilMs = await moment(world);
   await world.send('t', ['a=2', 'b']);
   await world.pass(120_000);

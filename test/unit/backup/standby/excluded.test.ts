@@ -7,8 +7,8 @@ test('a promotion keeps the old records of every kind of excluded topic', async 
   const { admin, run, client } = original;
   const kinds = {
     plain: { 'retention.ms': '1h', 'retention.bytes': '100000' },
-    store: { 'key.index': 'events' },
-    table: { 'key.index': 'table' },
+    store: { 'key.index': 'events', 'allowed.writes': 'all' },
+    table: { 'key.index': 'table', 'allowed.writes': 'all' },
     compacted: { ...COMPACTED, 'cleanup.policy': 'compact,delete' },
     deduplicated: { 'deduplication.window.ms': '1h' },
   };

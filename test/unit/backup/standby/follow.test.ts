@@ -159,6 +159,7 @@ test('an erased key leaves the events, snapshots and dead letters of a standby',
   const append = (value: string) =>
     run(store.append('a', [value], { expected: 'any' })).then(() => original.pass(500));
   await append('SECRET');
+  await run(admin.alterConfigs([{ name: 's.snapshots', set: { 'allowed.writes': 'all' } }]));
   await original.send('s.snapshots', ['a=SECRET']);
   await sync();
   const having = async (text: string) => {

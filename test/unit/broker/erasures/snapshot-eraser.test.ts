@@ -5,8 +5,10 @@ import { erasureWorld } from './erasure-world.ts';
 async function snapshotWorld(nodes = 1) {
   const world = await erasureWorld({}, nodes);
   const { run, pass, admin, client, cluster } = world;
-  await run(admin.createEventStore('e', { partitionCount: 3 }));
-  await run(admin.createTable('e.snapshots'));
+  await run(
+    admin.createEventStore('e', { partitionCount: 3, configs: { 'allowed.writes': 'all' } }),
+  );
+  await run(admin.createTable('e.snapshots', { configs: { 'allowed.writes': 'all' } }));
   const entity = client.eventStore('e', { value: 'json' }).entity({
     initial: '',
     apply: (state, event) => `${state}${event}`,

@@ -14,7 +14,7 @@ export class KeysWorld {
 
   static async open(kind = 'events', partitions = 1, settings = {}): Promise<KeysWorld> {
     const grpc = await ApiWorld.open(settings);
-    await grpc.world.createTopic('k', partitions, { 'key.index': kind });
+    await grpc.world.createTopic('k', partitions, { 'key.index': kind, 'allowed.writes': 'all' });
     return new KeysWorld(grpc);
   }
 

@@ -10,7 +10,8 @@ test.each(['earliest', 'latest'])('a share group from %s continues in a copy', a
     expect(outcome?.error).toBeUndefined();
   };
   const append = (topic: string, value: string) => send([value], { topic, key: Buffer.from('k') });
-  for (const name of 'ab') await world.createTopic(name, 1, { 'key.index': 'events' });
+  for (const name of 'ab')
+    await world.createTopic(name, 1, { 'key.index': 'events', 'allowed.writes': 'all' });
   const old = await member('old', 'a');
   for (const name of 'ab') await append(name, '1');
   await alter({ 'copy.source': world.useCases.findTopic('a').topicId, 'copy.incomplete': 'true' });

@@ -25,7 +25,7 @@ async function storeWorld(options: ClusterOptions = {}, configs = {}) {
   const admin = client.admin();
   const create = () => run(admin.createEventStore('s', { snapshots: true, configs, force: true }));
   const { topicId } = await create();
-  await run(client.producer().send({ topic: 's.snapshots', key: 'k', value: 'address' }));
+  await run(client.table('s.snapshots').put('k', 'address'));
   return {
     ...world,
     admin,

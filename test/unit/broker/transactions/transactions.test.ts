@@ -230,7 +230,11 @@ describe('a partition refuses', () => {
   });
 
   test('transactions if its topic has a key index', async () => {
-    await world.createTopic('events', 1, { 'key.index': 'events', 'retention.ms': '-1' });
+    await world.createTopic('events', 1, {
+      'key.index': 'events',
+      'allowed.writes': 'all',
+      'retention.ms': '-1',
+    });
     expect(await run((await t.producer()).send('a', 0, 'events'))).toBe('INVALID_RECORD');
   });
 });

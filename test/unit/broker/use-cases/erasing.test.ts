@@ -5,7 +5,7 @@ import { fail, queueWorld } from '../../../support/queue-world.ts';
 import { item } from '../broker-world.ts';
 
 const OPTIONS = { acks: 'all', timeoutMs: 1_000 };
-const STORE = { 'key.index': 'events' };
+const STORE = { 'key.index': 'events', 'allowed.writes': 'all' };
 const key = Buffer.from('ann');
 
 function batch(header: string, compression = 0): Uint8Array {
@@ -74,7 +74,7 @@ test.each([
   ['none', 'varve-erase'],
 ])('with key.index=%s the header %s needs only Write', async (kind, header) => {
   const { world, grant, as } = await accessWorld();
-  await world.createTopic('s', 1, { 'key.index': kind });
+  await world.createTopic('s', 1, { 'key.index': kind, 'allowed.writes': 'all' });
   await grant({ user: 'feeder', producer: 's' });
   await world.run(produce(as('feeder'), batch(header)));
   expect(world.audited.filter(({ action }) => action === 'erase')).toEqual([]);
@@ -84,7 +84,7 @@ test('no dead letter, scheduled record or transaction brings a marker into a sto
   const { run, pass, admin, client, cluster, work, failure } = await queueWorld({ attempts: 1 });
   const topic = 'q.dead-letters';
   await cluster.removeTopic(topic);
-  await run(admin.createEventStore(topic));
+  await run(admin.createEventStore(topic, { configs: { 'allowed.writes': 'all' } }));
   await run(client.eventStore(topic).append('ann', ['event'], { expected: 'none' }));
   const marker = { topic, key: 'ann', value: null, headers: { 'varve-erase': '' } };
   await failure(client.producer().schedule({ ...marker, delayMs: 1 }));

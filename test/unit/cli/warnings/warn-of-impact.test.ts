@@ -140,7 +140,7 @@ test('deleting a store with events warns, and so does health once its name is ta
   const { cluster, client, admin, run } = await world();
   for (const name of ['empty', 's'])
     await cluster.run(admin.createEventStore(name, { snapshots: true }));
-  await cluster.run(client.producer().send({ topic: 's', key: 'k', value: 'v' }));
+  await cluster.run(client.eventStore('s').append('k', ['v'], { expected: 'any' }));
   expect((await run('topic delete t empty')).stderr).toBe('');
   expect(await run('topic delete s')).toMatchObject({
     stdout: 'deleted s, s.snapshots\n',

@@ -141,6 +141,7 @@ test('`eventHeaders` and `apply` get what the schemas make of event and key', as
 
 test('an output may refer to itself, and a schema that throws at JSON is named', async () => {
   const { client, run } = await keysWorld();
+  await run(client.admin().alterConfigs([{ name: 'e', set: { 'allowed.writes': 'all' } }]));
   const send = (schema, value) =>
     run(client.producer({ value: schema }).send({ topic: 'e', key: 'k', value }));
   const linked = z.object({ at: z.coerce.date() }).transform((order) => {

@@ -63,6 +63,7 @@ test("a save drops the others' snapshots from before a producer's marker", async
   await run(store.append('k', [777, 1], ANY));
   await loadAll(world);
   const marker = { topic: 'e', key: 'k', value: null, headers: { 'varve-erase': '' } };
+  await run(client.admin().alterConfigs([{ name: 'e', set: { 'allowed.writes': 'all' } }]));
   await run(client.producer().send(marker));
   await run(store.append('k', [1, 1], ANY));
   await run((await coldLoad(world, ...folds[1]))());

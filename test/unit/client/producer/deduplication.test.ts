@@ -112,7 +112,10 @@ describe('an id', () => {
   });
 
   test('is the id of an append in an event store', async () => {
-    const { send, run, client } = await open({}, { 'key.index': 'events' });
+    const { send, run, client } = await open(
+      {},
+      { 'key.index': 'events', 'allowed.writes': 'all' },
+    );
     await run(client.eventStore('d', TEXT).append('k', ['a'], { expected: 'none', id: 'a' }));
     expect(await send(once('a'))).toMatchObject({ offset: 0, duplicate: true });
     expect(await send(once('b'))).toMatchObject({ offset: 1, duplicate: false });

@@ -227,6 +227,7 @@ test.each(['appends', 'plain records'])(
   async (kind) => {
     const { client, append, copy, run } = await copyWorld();
     const store = client.eventStore('a', { value: 'json' });
+    await run(client.admin().alterConfigs([{ name: 'a', set: { 'allowed.writes': 'all' } }]));
     const producer = client.producer({ key: 'string', value: 'json' });
     if (kind === 'appends') {
       await append('a', 'x1', 'x2');

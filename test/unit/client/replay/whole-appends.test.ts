@@ -221,6 +221,7 @@ test('a view with an asynchronous schema has all keys of a batch or none', async
   const { client, run, watch, sleep } = await ledgerWorld();
   const validate = (value) => sleep(value).then(() => ({ value }));
   const value = { '~standard': { version: 1, vendor: 'test', validate } };
+  await run(client.admin().alterConfigs([{ name: 't', set: { 'allowed.writes': 'all' } }]));
   const view = await run(client.table('t', { value }).view());
   const records = [10, 20, 30].map((ms) => ({ topic: 't', key: `${ms}`, value: `${ms}` }));
   void client.producer().sendBatch(records);

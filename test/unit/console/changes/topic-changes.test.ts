@@ -79,7 +79,7 @@ test('tells what becomes of a store, its snapshots and its dead letters', async 
     cluster.run(
       admin.createEventStore('s', {
         snapshots: true,
-        configs: { 'deletion.protection': true },
+        configs: { 'deletion.protection': true, 'allowed.writes': 'all' },
         force: true,
       }),
     );

@@ -121,7 +121,7 @@ test.for([
 
 test('an erasure goes on past a lost chunk, and reaches that one when it is put back', async () => {
   const { client, run, pass, fill, bucket, objectsWith, jumpWall } = await tierWorld({
-    configs: { 'key.index': 'events', 'segment.ms': '1s' },
+    configs: { 'key.index': 'events', 'allowed.writes': 'all', 'segment.ms': '1s' },
   });
   await fill(50, (n) => (n % 40 === 0 ? { key: 'ann', value: `SECRET-${n}` } : { key: 'other' }));
   const [name] = objectsWith('SECRET-0');
@@ -138,7 +138,7 @@ test('an erasure goes on past a lost chunk, and reaches that one when it is put 
 
 test('a partition that uploads at each tick is swept', async () => {
   const world = await tierWorld({
-    configs: { 'key.index': 'events', 'segment.ms': '1s' },
+    configs: { 'key.index': 'events', 'allowed.writes': 'all', 'segment.ms': '1s' },
     settings: { 'remote.log.manager.task.interval.ms': '1000' },
   });
   await world.fill(20, (n) => (n === 0 ? { key: 'ann', value: 'SECRET' } : { key: 'other' }));
@@ -154,7 +154,12 @@ test('a partition that uploads at each tick is swept', async () => {
 
 test('a lost chunk holds up no erasure, however many markers follow it', async () => {
   const { client, run, pass, fill, bucket, objectsWith, jumpWall } = await tierWorld({
-    configs: { 'key.index': 'events', 'segment.ms': '1s', 'segment.bytes': '1MiB' },
+    configs: {
+      'key.index': 'events',
+      'allowed.writes': 'all',
+      'segment.ms': '1s',
+      'segment.bytes': '1MiB',
+    },
   });
   for (const key of ['LOST', 'ann']) await fill(1, () => ({ key, value: `${key}-SECRET` }));
   await pass(4_000);
@@ -171,7 +176,12 @@ test('a lost chunk holds up no erasure, however many markers follow it', async (
 });
 
 test('a store whose erasures are always due holds up those of no other', async () => {
-  const configs = { 'key.index': 'events', 'segment.ms': '1s', 'max.compaction.lag.ms': '20m' };
+  const configs = {
+    'key.index': 'events',
+    'allowed.writes': 'all',
+    'segment.ms': '1s',
+    'max.compaction.lag.ms': '20m',
+  };
   const { admin, client, producer, run, pass, fill, bucket, replica, objectsWith, jumpWall } =
     await tierWorld({ configs });
   await run(
@@ -194,7 +204,7 @@ test('a store whose erasures are always due holds up those of no other', async (
 
 test('an erasure gets through many markers although the bucket often fails', async () => {
   const { client, run, pass, fill, bucket, objectsWith, jumpWall } = await tierWorld({
-    configs: { 'key.index': 'events', 'segment.ms': '1s' },
+    configs: { 'key.index': 'events', 'allowed.writes': 'all', 'segment.ms': '1s' },
   });
   await fill(1, () => ({ key: '0', value: 'SECRET' }));
   for (const key of numbers(0, 60)) {

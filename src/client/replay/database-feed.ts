@@ -51,8 +51,8 @@ export class DatabaseFeed {
     try {
       for await (const write of this.replay.atomicWrites(ensureCapacity)) {
         this.#isDivisible = this.#records.length > 0;
-        if ('records' in write) for (const record of write.records) this.#records.push(record);
-        else this.#records.push(write);
+        for (const record of 'records' in write ? write.records : [write])
+          if (!this.replay.isBlank(record)) this.#records.push(record);
         if (this.#records.length >= this.#limit.maxRecords) await this.#flush();
       }
     } catch (error) {

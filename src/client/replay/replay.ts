@@ -1,3 +1,4 @@
+import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import type { Timer, Timers } from '../../env/ports.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
@@ -47,6 +48,7 @@ export interface LastPlace extends RecordPlace {
 interface Track {
   readonly topic: string;
   readonly topicId: string;
+  readonly isStore: boolean;
   /** The ends that were seen at the start. */
   readonly ends: readonly number[];
   /** What the watch of the tombstones begins with. */
@@ -215,6 +217,18 @@ export class Replay<K, V> implements api.Replay<K, V> {
     return { [Symbol.asyncIterator]: () => this.#loop(() => this.#consumer.atomicWrites(before)) };
   }
 
+  /**
+   * Whether a record of a store has no value, and is no erase marker. Only a plain producer can
+   * write one. An entity passes over it, whereas a projection would take it for an erasure.
+   */
+  isBlank({ topic, value, headers }: ConsumerRecord<K, V>): boolean {
+    return (
+      value === null &&
+      this.#tracks.some((track) => track.topic === topic && track.isStore) &&
+      !headers.some(({ key }) => key === ERASE_HEADER)
+    );
+  }
+
   /** The last offset that each partition has now. It reads no record. */
   async lastPlaces(): Promise<LastPlace[]> {
     const places: LastPlace[] = [];
@@ -345,7 +359,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
     const seenAtStart = firsts.map(({ tombstonesFrom, compactedTo }, at) =>
       Math.max(tombstonesFrom, known[at]! > 0 ? seen[at]! : compactedTo),
     );
-    return { topic, topicId, ends, seenAtStart, watches: [] };
+    return { topic, topicId, isStore: described.keyIndex === 'events', ends, seenAtStart, watches: [] };
   }
 
   /**

@@ -46,8 +46,8 @@ import { findKeyJobs } from './erasures/unfinished-jobs.ts';
 import { FetchSessionCache } from './fetch/fetch-session-cache.ts';
 import type { GroupConfig } from './groups/group-config.ts';
 import { GroupCoordinator } from './groups/group-coordinator.ts';
-import { groupProgress } from './groups/group-progress.ts';
 import { GroupMeters } from './groups/group-meters.ts';
+import { groupProgress } from './groups/group-progress.ts';
 import { KeyWaits } from './keys/key-waits.ts';
 import { NO_ERASING } from './keys/keyed-writes.ts';
 import { RecordCache } from './keys/record-cache.ts';
@@ -310,7 +310,14 @@ export function makeServices(
     memory,
     partitionMeters: byPartition,
   });
-  const queues: Queues = new Queues({ ...deps, findGroupProgress: (request) => groupProgress(groups, request), nodeId, replicas, produce, erasures });
+  const queues: Queues = new Queues({
+    ...deps,
+    findGroupProgress: (request) => groupProgress(groups, request),
+    nodeId,
+    replicas,
+    produce,
+    erasures,
+  });
   const deadLetters = new DeadLetters({ ...deps, nodeId, replicas, lookup, redriveFence, memory });
   const listings = new ClientReads(4 * 1024 ** 2, memory, deps);
   const schedules: Schedules = new Schedules({

@@ -591,17 +591,32 @@ export class Log {
   /**
    * What may be compacted, below the last stable offset; `null` if there is nothing, or the topic
    * is not compacted. Closes the active segment if its records must not wait any longer.
+   *
+   * @param heldFrom the records from here on must stay
    */
-  async dirtyPart(nowMs: number): Promise<DirtyPart | null> {
+  async dirtyPart(
+    nowMs: number,
+    heldFrom: number = Number.POSITIVE_INFINITY,
+  ): Promise<DirtyPart | null> {
     const isOut = this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null || this.isDamaged;
     const { config } = this.#state;
     if (isOut || !(isCompacted(config) || hasEvents(config))) return null;
-    if (isActiveSegmentDue(this.#state, this.#state.config, nowMs)) {
+    // Behind a hold, small segments would pile up.
+    if (
+      heldFrom >= (this.#state.active?.baseOffset ?? 0) &&
+      isActiveSegmentDue(this.#state, this.#state.config, nowMs)
+    ) {
       this.roll();
       // A segment is compacted only once it is flushed, and a test's skip gives only one pass.
       if (this.#shared.clock.test) await this.writer.run(() => this.writer.flushDurably());
     }
-    return await findDirtyPart(this.#state, this.#state.config, nowMs, this.#shared.readers);
+    return await findDirtyPart(
+      this.#state,
+      this.#state.config,
+      nowMs,
+      this.#shared.readers,
+      heldFrom,
+    );
   }
 
   /**

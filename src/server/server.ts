@@ -318,6 +318,8 @@ export class Server {
     const owner: LogDirectoryOwner = {
       describe: (partition, topicId) => describeLog(image, partition, topicId, topicDefaults),
       highWatermark: (log) => this.#broker?.deletableBelow(log) ?? log.logStartOffset,
+      // Before the broker has the metadata, nobody knows of the queues.
+      compactableBelow: (log) => this.#broker?.services.queues.compactionHolds.heldFrom(log) ?? 0,
       onFailure: (error) => this.#fail(error),
       onFlushStall: (stalledMs) => logger.warn({ stalledMs }, 'the disk does not answer'),
       onRecovery: (state) => {

@@ -38,6 +38,7 @@ import type { PeerChannels } from '../peers/peer-channels.ts';
 import { Peers, queuePeerMethods } from '../peers/peer-services.ts';
 import type { Produce } from '../produce/produce.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
+import { CompactionHolds } from './compaction-holds.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { findLedStarts, ledEnds } from './led-starts.ts';
 import { LedTopics } from './led-topics.ts';
@@ -78,6 +79,7 @@ export class Queues implements TopicListener {
   readonly coordinator: QueueCoordinator;
   /** What this broker does for the partitions of queues, its own and those of others. */
   readonly service: QueueStateService;
+  readonly compactionHolds: CompactionHolds;
   readonly #deps: QueuesDeps;
   readonly #queueDeps: Omit<QueueDeps, 'meters' | 'memory'>;
   readonly #metersOf: (queue: string) => QueueMeters;
@@ -119,9 +121,16 @@ export class Queues implements TopicListener {
       reachMetadata: ({ position }) => this.#reach(position).then(() => ({})),
       recallJobs: (request) => this.#recallHere(request),
       findGroupProgress: deps.findGroupProgress,
+      findHold: async (place) => ({ offset: this.compactionHolds.atLeader(place) }),
       findQueueStarts: async (request) => ({ starts: await findLedStarts(replicas, request) }),
     };
     this.#peers = new Peers(queuePeerMethods, this.service, deps);
+    this.compactionHolds = new CompactionHolds({
+      ...deps,
+      isHeld: (topic) => this.#holders.has(topic),
+      retainedFrom: (partition) => this.retainedFrom(partition),
+      leaderOf: (topic, partition) => this.#peers.atLeader(topic, partition),
+    });
     this.#metersOf = declareQueueMeters(metrics);
     this.#queueDeps = {
       ...deps,

@@ -1,7 +1,7 @@
-import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import type { Timer, Timers } from '../../env/ports.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
+import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Admin } from '../api/admin.ts';
 import type { PartitionOffset } from '../api/admin-records.ts';
@@ -359,7 +359,14 @@ export class Replay<K, V> implements api.Replay<K, V> {
     const seenAtStart = firsts.map(({ tombstonesFrom, compactedTo }, at) =>
       Math.max(tombstonesFrom, known[at]! > 0 ? seen[at]! : compactedTo),
     );
-    return { topic, topicId, isStore: described.keyIndex === 'events', ends, seenAtStart, watches: [] };
+    return {
+      topic,
+      topicId,
+      isStore: described.keyIndex === 'events',
+      ends,
+      seenAtStart,
+      watches: [],
+    };
   }
 
   /**

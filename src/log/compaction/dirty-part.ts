@@ -50,13 +50,14 @@ const bytesOf = (segments: readonly Segment[]): number =>
 
 /**
  * Finds what may be compacted of a log: closed segments whose records are all below the last
- * stable offset and old enough. `null` if there is nothing.
+ * stable offset and `heldFrom`, and old enough. `null` if there is nothing.
  */
 export async function findDirtyPart(
   state: LogState,
   config: TopicLogConfig,
   nowMs: number,
   readers: SegmentReaders,
+  heldFrom: number,
 ): Promise<DirtyPart | null> {
   const { firstDirtyOffset } = state;
   const { minCompactionLagMs, maxCompactionLagMs, indexIntervalBytes } = config;
@@ -65,7 +66,7 @@ export async function findDirtyPart(
   let cleanBytes = 0;
   let dirtyBytes = 0;
   for (const segment of [...state.segments]) {
-    if (!isReplaceable(segment, state)) break;
+    if (!isReplaceable(segment, state) || segment.endOffset > heldFrom) break;
     if (segment.endOffset <= firstDirtyOffset) {
       cleanBytes += segment.sizeInBytes;
       continue;

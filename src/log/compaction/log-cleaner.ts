@@ -19,7 +19,7 @@ import type { DirtyPart } from './dirty-part.ts';
 /** A log that the cleaner compacts. */
 export interface Cleanable {
   readonly topicPartition: TopicPartition;
-  dirtyPart(nowMs: number): Promise<DirtyPart | null>;
+  dirtyPart(nowMs: number, heldFrom?: number): Promise<DirtyPart | null>;
   compact(dirty: DirtyPart, context: CleaningContext): Promise<CompactionResult>;
   removeRecords(find: RecordSearch, context: CleaningContext): Promise<boolean>;
 }
@@ -55,6 +55,7 @@ export class LogCleaner<Log extends Cleanable> {
   readonly #ports: CleanerPorts;
   readonly #reporter: LogReporter;
   readonly #logs: () => Iterable<Log>;
+  readonly #heldFrom: (log: Log) => number | undefined;
   readonly #passes: Counter;
   readonly #readBytes: Counter;
   readonly #writtenBytes: Counter;
@@ -73,7 +74,9 @@ export class LogCleaner<Log extends Cleanable> {
     ports: CleanerPorts,
     reporter: LogReporter,
     logs: () => Iterable<Log>,
+    heldFrom: (log: Log) => number | undefined = () => undefined,
   ) {
+    this.#heldFrom = heldFrom;
     this.#settings = settings;
     this.#ports = ports;
     this.#reporter = reporter;
@@ -204,7 +207,7 @@ export class LogCleaner<Log extends Cleanable> {
       const { monotonicMs } = this.#now();
       if ((this.#failedUntil.get(log) ?? 0) > monotonicMs) continue;
       await this.#attempt(log, async () => {
-        const dirty = await log.dirtyPart(wallMs);
+        const dirty = await log.dirtyPart(wallMs, this.#heldFrom(log));
         if (dirty === null) return;
         maxDirtyRatio = Math.max(maxDirtyRatio, dirty.dirtyRatio);
         const isDirtier = dirty.dirtyRatio > (dirtiest?.dirty.dirtyRatio ?? -1);

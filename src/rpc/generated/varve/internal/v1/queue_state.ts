@@ -4,6 +4,15 @@
 /* eslint-disable */
 import type { QueuePartition, QueueStart } from "../../v1/admin.ts";
 
+export interface FindHoldRequest {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+export interface FindHoldResponse {
+  readonly offset: number;
+}
+
 export interface FindGroupProgressRequest {
   readonly groupId: string;
   readonly topics: readonly string[];
@@ -152,4 +161,5 @@ export interface QueueStateService {
   findBusyKeys(request: FindBusyKeysRequest): Promise<FindBusyKeysResponse>;
   reachMetadata(request: ReachMetadataRequest): Promise<ReachMetadataResponse>;
   findGroupProgress(request: FindGroupProgressRequest): Promise<FindGroupProgressResponse>;
+  findHold(request: FindHoldRequest): Promise<FindHoldResponse>;
 }

@@ -1,4 +1,5 @@
 import { Compression } from '../../codec/compression.ts';
+import { backoffMs } from '../../env/backoff.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import { deadLetterOf } from '../../queue/dead-letters.ts';
@@ -14,6 +15,7 @@ import { QueueRetrier } from './queue-retrier.ts';
 import type { ReaderEvents } from './reader-parts.ts';
 
 const DEAD_LETTERS_AT_A_TIME = 1_000;
+const MIN_RETRY_MS = 1_000;
 
 /** The partition of a queue from which the jobs come. */
 interface Source extends ReaderEvents {
@@ -22,7 +24,8 @@ interface Source extends ReaderEvents {
   readonly gate: ErasureGate;
 }
 
-/** Copies the dying jobs of a partition to the dead letters. It never gives one up. */
+/** Copies the dying jobs of a partition to the dead letters. It never gives one up, and sends
+ * erase markers back. */
 export class DyingJobs {
   readonly #partition: Partition;
   readonly #source: Source;
@@ -76,8 +79,12 @@ export class DyingJobs {
     try {
       const { offers, gone, unread } = await this.#source.records.find(jobs);
       const { erased } = await this.#source.gate.checkOffers(offers);
-      const dead = offers.filter(({ job }) => !erased.has(job.offset));
+      const { markers = [], dead = [] } = Object.groupBy(
+        offers.filter(({ job }) => !erased.has(job.offset)),
+        ({ isMarker }) => (isMarker ? 'markers' : 'dead'),
+      );
       if (this.#owner.signal.aborted) return;
+      for (const { job } of markers) this.#revive(job);
       // The stored errors of erased jobs must go, also while no dead letter can be written.
       this.#dying.unshift(...unread);
       this.#source.deleted(gone, 0);
@@ -101,6 +108,21 @@ export class DyingJobs {
       this.#dying.push(...jobs);
       throw error;
     }
+  }
+
+  /** A redriven marker would follow the later events of its key, and make a worker delete them. */
+  #revive(job: Job): void {
+    const { firstBackoffMs, maxBackoffMs } = this.#owner.queue;
+    // Even without a back-off, a worker that always fails must not spin.
+    const [firstMs, maxMs] = [firstBackoffMs, maxBackoffMs].map((ms) => Math.max(ms, MIN_RETRY_MS));
+    const waitMs = backoffMs(
+      { firstMs: firstMs!, maxMs: maxMs! },
+      job.failures - 1,
+      this.#deps.random,
+    );
+    this.#source.jobs.revive(job, this.#deps.nowMs(), waitMs);
+    this.#source.changed();
+    this.#owner.wake();
   }
 
   #originAt(offset: number): Origin {

@@ -24,13 +24,10 @@ test('erased events leave the dead letters on all replicas, and nothing else doe
   await world.rejectAll();
   await world.passDeadline();
   for (const id of [1, 2, 3]) expect(await world.secretFiles(id)).toEqual([]);
-  expect(await world.letters()).toEqual(['later', null, 'other key', 'other topic']);
-  expect((await world.counts()).dead).toBe(4);
-  expect(await world.run(world.admin.redrive('q'))).toBe(4);
-  expect(world.warnings()).toEqual([
-    expect.stringContaining('1 dead in queue q'),
-    expect.stringContaining('the redrive returns erase markers'),
-  ]);
+  expect(await world.letters()).toEqual(['later', 'other key', 'other topic']);
+  expect((await world.counts()).dead).toBe(3);
+  expect(await world.run(world.admin.redrive('q'))).toBe(3);
+  expect(world.warnings()).toEqual([expect.stringContaining('1 dead in queue q')]);
 });
 
 test('they leave the redriven jobs, and the part of the dead letters that the redrive has deleted', async () => {
@@ -271,7 +268,7 @@ test('such an error also leaves while no dead letter can be written', async () =
   expect(await world.secretFiles()).toEqual([]);
   await world.run(world.admin.createTopic({ name: 'q.dead-letters' }));
   await world.pass(20_000);
-  expect(await world.letters()).toEqual(['kept', null]);
+  expect(await world.letters()).toEqual(['kept']);
 });
 
 test.each(['3600000', '1h'])('such an error leaves within a store time of %s', async (lag) => {

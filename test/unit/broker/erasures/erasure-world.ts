@@ -16,10 +16,10 @@ export async function erasureWorld(spec = {}, nodes = 1) {
       await run((await store()).append(key, events, { expected: 'any' })),
     erase: async (key: string) => await run((await store()).erase(key, { ifFinished: false })),
 
-    /** Makes dead letters of all jobs that wait in a queue. */
+    /** Makes dead letters of all jobs that wait in a queue, except erase markers. */
     async rejectAll(name = 'q') {
       const queue = client.queue(name);
-      void queue.run((job) => job.reject('no'));
+      void queue.run((job) => (job.value === null ? undefined : job.reject('no')));
       await pass(1_000);
       await run(queue.close());
     },

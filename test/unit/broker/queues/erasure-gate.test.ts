@@ -131,3 +131,21 @@ test('without an order, the events behind a marker do not wait for each other', 
   await world.pass(3_000);
   expect(seen).toEqual(['null#1', 'fails#1', '1#1', '2#1', '3#1']);
 });
+
+test('a marker that keeps failing becomes no dead letter, and later events wait for it', async () => {
+  const world = await erasureWorld();
+  await world.erase('a');
+  await world.append('a', 'later');
+  let isBroken = true;
+  const { seen } = world.work(({ value }) => {
+    if (value === null && isBroken) throw new Error('the database is down');
+  });
+  await world.pass(5_000);
+  expect(await world.counts()).toEqual({ waiting: 1, running: 0, retrying: 1, dead: 0 });
+  await world.cluster.killNode(1);
+  await world.cluster.startNode(1);
+  isBroken = false;
+  await world.pass(60_000);
+  expect(seen.slice(-2)).toEqual([expect.stringMatching(/^null#/), 'later#1']);
+  expect(await world.counts()).toEqual({ waiting: 0, running: 0, retrying: 0, dead: 0 });
+});

@@ -292,7 +292,8 @@ export class FollowedPartition {
     const start = offset(Math.min(this.#leaderLogStart, log.flushedOffset));
     if (this.#isRaisingStart || this.#isOver || start < log.logStartOffset) return;
     // A new replica has the leader's start already, but not its cause.
-    if (start === log.logStartOffset && this.#leaderHarmlessFrom >= log.harmlessFrom) return;
+    const knowsMore = this.#leaderHarmlessFrom < log.harmlessFrom;
+    if (start === log.logStartOffset && !knowsMore) return;
     this.#isRaisingStart = true;
     log.advanceLogStart(start, this.#leaderHarmlessFrom).then(
       () => {

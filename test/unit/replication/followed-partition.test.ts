@@ -26,6 +26,7 @@ async function following(...counts: number[]) {
     records,
     errorCode: 0,
     hasClaimedTimes: false,
+    harmlessCount: 0,
     highWatermark: offset(0),
     logStartOffset: offset(0),
     ...offsets,

@@ -86,7 +86,8 @@ export async function inspect(
   const all = promotion?.selection ?? (await select(archive, ids, options));
   const selection = { ...all, topics: topicsLeft(image, all, options) };
   const { manifest, topics } = selection;
-  if (hasState(options)) checkLevel(image, manifest);
+  // Only the restore of a whole cluster writes the backup's metadata.
+  if (topic === undefined) checkLevel(image, manifest);
   const state = manifest.topics.filter(
     ({ name }) => hasState(options) && COORDINATOR_TOPICS.has(name),
   );

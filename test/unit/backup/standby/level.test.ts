@@ -17,7 +17,9 @@ test('a cluster below the level of a backup neither follows nor plans to restore
   const { id } = await original.backUp();
 
   const standby = await atLevel(LOWEST_LEVEL, () => original.another({ seed: 2 }));
-  await expect(standby.restore({ dryRun: true })).rejects.toThrow(NEEDS);
+  for (const recordsOnly of [false, true])
+    await expect(standby.restore({ dryRun: true, recordsOnly })).rejects.toThrow(NEEDS);
+  await standby.restore({ dryRun: true, topic: 't' });
   const follower = startFollower(standby, standby.client);
   expect(await follower.next().catch(({ message }) => message)).toContain(NEEDS);
   follower.abort();

@@ -6,7 +6,7 @@ import { startFollower } from './two-sites.ts';
 
 const NEEDS = 'needs metadata.version 9, and this cluster is at 8';
 
-test('a cluster below the level of a backup neither follows nor plans to restore it', async () => {
+test('a cluster below the level of a backup takes only single topics of it', async () => {
   const original = await backupWorld();
   const { run, admin } = original;
   await original.cluster.addTopic('t');
@@ -18,8 +18,10 @@ test('a cluster below the level of a backup neither follows nor plans to restore
 
   const standby = await atLevel(LOWEST_LEVEL, () => original.another({ seed: 2 }));
   for (const recordsOnly of [false, true])
-    await expect(standby.restore({ dryRun: true, recordsOnly })).rejects.toThrow(NEEDS);
-  await standby.restore({ dryRun: true, topic: 't' });
+    await expect(standby.restore({ recordsOnly })).rejects.toThrow(NEEDS);
+  const other = await atLevel(LOWEST_LEVEL, () => original.another({ seed: 3 }));
+  await other.restore({ topic: 't' });
+  expect(await other.cluster.values('t')).toEqual(['waits']);
   const follower = startFollower(standby, standby.client);
   expect(await follower.next().catch(({ message }) => message)).toContain(NEEDS);
   follower.abort();

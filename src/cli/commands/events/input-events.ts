@@ -39,9 +39,8 @@ export async function inputEvents({
 
 function oddityOf(line: Uint8Array): string | undefined {
   if (!isUtf8(line)) return 'is not UTF-8';
-  const stray = STRAY.exec(Buffer.from(line).toString().replace(/\r$/, ''))?.[0];
+  const stray = STRAY.exec(Buffer.from(line).toString())?.[0];
   if (stray === undefined) return undefined;
-  if (stray === '\r') return 'has a carriage return, which ends no line without a line feed';
   return `has the invisible character U+${stray.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`;
 }
 

@@ -169,11 +169,11 @@ test.each([
 
 test.each([
   ['\ufeffZoë\t1\r\n2\r', /^$/],
-  ['1\r2\r', /^warning: line 1 has a carriage return/],
+  ['1\r2\r', /^$/],
   ['1\n\ufeff2\n', /^warning: line 2 has the invisible character U\+FEFF/],
   [Buffer.from('1\n2\n', 'utf16le'), /^warning: line 1 has the invisible character U\+0000.*\n$/],
   [Buffer.from('1\nZoë\n', 'latin1'), /^warning: line 2 is not UTF-8/],
-])('append warns of other line ends and encodings: %#', async (input, warning) => {
+])('append takes other line ends, and warns of other encodings: %#', async (input, warning) => {
   const stderr = expect.stringMatching(warning);
   expect(await append('odd', '--expected any', { input })).toMatchObject({ code: 0, stderr });
 });

@@ -70,12 +70,10 @@ export async function runStoreCopies(
 
 /** The seconds that the client's producer takes, with two groups of records under way. */
 async function produce(client: Client, topic: string, count: number): Promise<number> {
-  await client
-    .admin()
-    .createEventStore(topic, {
-      partitionCount: NEW_PARTITIONS,
-      configs: { 'allowed.writes': 'all' },
-    });
+  await client.admin().createEventStore(topic, {
+    partitionCount: NEW_PARTITIONS,
+    configs: { 'allowed.writes': 'all' },
+  });
   await using producer = client.producer({ key: 'string' });
   const end = timedPart();
   let before: Promise<unknown> = Promise.resolve();

@@ -82,7 +82,10 @@ export async function planCopy(deps: StoreDeps, from: string, to: Target): Promi
   if (existing !== undefined) checkTarget(existing, to, old.topic.topicId);
   const table = (await findTopic(deps, snapshotTableOf(from)))?.topic;
   const { [ALLOWED_WRITES]: _, ...others } = old.topic.configs;
-  const inherited: Configs = isClosed(old) ? others : old.topic.configs;
+  // A store without the setting takes all writes, and a new one would not.
+  const inherited: Configs = isClosed(old)
+    ? others
+    : { [ALLOWED_WRITES]: 'all', ...old.topic.configs };
   const shape = (existing ?? old).topic;
   const target = {
     name: to.name,

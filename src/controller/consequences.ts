@@ -6,6 +6,7 @@ import {
   markDeadLetterTopics,
   touchedQueues,
 } from './queues/dead-letter-topics.ts';
+import { forgetEndsOfNewTopics } from './queues/former-filters.ts';
 import { followReaders } from './queues/retention-holds.ts';
 import { noteNewCopies } from './queues/store-copies.ts';
 import { renewSnapshotTables } from './topics/renew-snapshot-tables.ts';
@@ -22,6 +23,7 @@ export function planConsequences(
   markDeadLetterTopics(plan, queues);
   adoptQueueTopics(plan, queues);
   noteNewCopies(plan, before);
+  forgetEndsOfNewTopics(plan);
   limitAgeOfQueueStates(plan);
   followReaders(plan, before, context.config.access);
 }

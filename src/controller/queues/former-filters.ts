@@ -6,6 +6,7 @@ import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
 import { partitionName } from '../../model/ids.ts';
 import { covers, type QueueFilter } from '../../model/queue-filter.ts';
 import type { JobRange } from '../../rpc/generated/varve/v1/admin.ts';
+import type { ChangePlan } from '../change-plan.ts';
 
 const MAX_FORMER_FILTERS = 16;
 
@@ -19,12 +20,18 @@ export const filtersEndedBy = (queue: QueueImage, filter: QueueFilter): QueueFil
  * The former filters of a queue that gets `filter`, so that no job which waits is dropped.
  *
  * @param older the filter of an old instance, whose jobs the queue is to take, too
- * @throws ApiError a retriable one if a backlog is needed and not known
+ * @param isRepeated the change is a service's declaration, which must not fail during an outage. If
+ *   a backlog is not known, the filters that it ends go on until the next one
+ * @throws ApiError a retriable one if any other change needs a backlog that is not known
  */
 export function formerFiltersAfter(
   image: MetadataImage,
   queue: QueueImage,
-  { filter, older }: { readonly filter: QueueFilter; readonly older?: QueueFilter },
+  {
+    filter,
+    older,
+    isRepeated,
+  }: { readonly filter: QueueFilter; readonly older?: QueueFilter; readonly isRepeated?: boolean },
   backlogs: readonly JobRange[],
 ): readonly FormerFilter[] {
   if (metadataLevel(image) < KEPT_JOBS_LEVEL) return [];
@@ -35,7 +42,14 @@ export function formerFiltersAfter(
   }
   const ended = filtersEndedBy(queue, filter);
   if (ended.length === 0) return before;
-  const ranges = rangesOf(image, queue, backlogs);
+  const ranges = new Map(backlogs.map((each) => [partitionName(each), each]));
+  const unknown = partitionsOf(image, queue).find((place) => !ranges.has(place));
+  if (unknown !== undefined) {
+    if (isRepeated)
+      return [...before.filter(({ ends }) => ends), ...ended.map((filter) => ({ filter }))];
+    const detail = `queue ${queue.name} cannot narrow its filter yet, as no leader of ${unknown} has told which jobs wait`;
+    throw new ApiError(Errors.LEADER_NOT_AVAILABLE, detail);
+  }
   const waiting = [...ranges.values()]
     .filter(({ from, to }) => from < to)
     .map(({ topic, partition, to }) => ({ topic, partition, offset: to }));
@@ -51,18 +65,29 @@ export function formerFiltersAfter(
   throw new ApiError(Errors.POLICY_VIOLATION, detail);
 }
 
-function rangesOf(
-  image: MetadataImage,
-  { name, topics }: QueueImage,
-  backlogs: readonly JobRange[],
-): Map<string, JobRange> {
-  const ranges = new Map(backlogs.map((each) => [partitionName(each), each]));
-  for (const topic of topics)
-    for (const partition of topicByName(image, topic)?.partitions.keys() ?? []) {
-      const place = partitionName({ topic, partition });
-      if (ranges.has(place)) continue;
-      const detail = `queue ${name} cannot narrow its filter yet, as no leader of ${place} has told which jobs wait`;
-      throw new ApiError(Errors.LEADER_NOT_AVAILABLE, detail);
-    }
-  return ranges;
+const partitionsOf = (image: MetadataImage, { topics }: QueueImage): string[] =>
+  topics.flatMap((topic) =>
+    (topicByName(image, topic)?.partitions ?? []).map((_, partition) =>
+      partitionName({ topic, partition }),
+    ),
+  );
+
+/** The offsets of a deleted topic say nothing about a new one of its name, unless that restores it. */
+export function forgetEndsOfNewTopics(plan: ChangePlan): void {
+  const { topics, queues } = plan.image;
+  const names = new Set(
+    plan.records.flatMap((each) =>
+      each.type === 'topic' && !topics.get(each.topicId)?.restore ? each.name : [],
+    ),
+  );
+  if (names.size === 0) return;
+  for (const queue of queues.values()) {
+    if (!queue.formerFilters?.some(({ ends }) => ends?.some(({ topic }) => names.has(topic))))
+      continue;
+    const formerFilters = queue.formerFilters.map(({ filter, ends }) => ({
+      filter,
+      ...(ends && { ends: ends.filter(({ topic }) => !names.has(topic)) }),
+    }));
+    plan.addWithoutLimit([{ type: 'queue', ...queue, formerFilters }]);
+  }
 }

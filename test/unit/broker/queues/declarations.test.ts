@@ -79,8 +79,54 @@ test('a rollback gets its jobs even if no single filter takes those of both vers
   expect(seen).toEqual(['charge#1']);
 });
 
+test('a rollback to a version without a filter gets all records again', async () => {
+  const { declare, sendKind, work, pass } = await world();
+  await declare(only('charge'));
+  await declare({});
+  await sendKind('refund');
+  const { seen } = work();
+  await pass(500);
+  expect(seen).toEqual(['refund#1']);
+});
+
+test('a narrower filter is declared during an outage, and ends the old one at the next start', async () => {
+  const { declare, admin, run, cluster, client, work, pass } = await world(only('charge', 'void'), {
+    nodes: 3,
+  });
+  await run(admin.createTopic({ name: 'lone', partitionCount: 1, replicationFactor: 1 }));
+  await cluster.move('lone', 0, 3);
+  const topics = ['t', 'lone'];
+  await declare({ topics });
+  const producer = client.producer({ value: 'json' });
+  const send = (value) => run(producer.send({ topic: 'lone', value, headers: { kind: 'void' } }));
+  await send('waits');
+  await cluster.killNode(3);
+  await pass(5_000);
+  await declare({ topics, ...only('charge') });
+  await cluster.startNode(3);
+  await pass(5_000);
+  await declare({ topics, ...only('charge') });
+  await send('late');
+  const { seen } = work();
+  await pass(10_000);
+  expect(seen).toEqual(['waits#1']);
+});
+
+test('a former filter takes no records of a topic that is made again', async () => {
+  const { declare, sendKind, work, pass, admin, run, cluster } = await world();
+  for (const kind of ['a', 'b']) await sendKind(kind);
+  await declare(only('charge'));
+  await run(admin.deleteTopic('t'));
+  await cluster.addTopic('t');
+  await pass(1_000);
+  for (const kind of ['other', 'charge']) await sendKind(kind);
+  const { seen } = work();
+  await pass(5_000);
+  expect(seen).toEqual(['charge#1']);
+});
+
 test('a setting that a declaration omits keeps its value, until one removes it', async () => {
-  const { declare, warnings } = await world();
+  const { declare, warnings } = await world(only('charge'));
   const spec = { order: 'key', attempts: 100, concurrency: 1, lockMs: 5_000, ...only('charge') };
   const set = await declare({
     ...spec,

@@ -38,8 +38,8 @@ export class StoredProgress {
   #isPolling = false;
   #pollMs = FIRST_POLL_MS;
   #lastWarning: string | undefined;
-  /** Since when each poll has found no checkpoint, or one that lacks one of the topics. */
-  #lackingSinceMs: number | undefined;
+  /** Since when each poll has found an obstacle. */
+  #hinderedSinceMs: number | undefined;
 
   constructor(
     store: Pick<FencedStore<unknown>, 'load'>,
@@ -96,40 +96,36 @@ export class StoredProgress {
       await delay(waitMs, this.#deps.timers, this.#ended).catch(() => {});
     }
     this.#isPolling = false;
-    this.#lackingSinceMs = undefined;
+    this.#hinderedSinceMs = undefined;
   }
 
   #polled(checkpoint: Checkpoint | undefined): void {
-    const { version } = this.#settings;
-    if (checkpoint === undefined || checkpoint.version === version) {
-      this.#warnOfLack(checkpoint);
-      this.#settleBy(checkpoint);
-    } else if (this.#pollMs === MAX_POLL_MS) {
-      // Not at the first look, as this instance may be about to be elected.
-      this.#warn(
-        `the database has the rows of version ${checkpoint.version ?? 'none'}, so this standby with version ${version ?? 'none'} waits until it takes over; to run both at once, give each its own name and tables`,
-      );
-    }
-  }
-
-  /** The active instance may have another database, or other topics. Then no wait would end. */
-  #warnOfLack(checkpoint: Checkpoint | undefined): void {
-    const stored = checkpoint === undefined ? [] : checkpointsOf(checkpoint);
-    const lacking = this.#deps.topics.find((name) => !stored.some(({ topic }) => topic === name));
-    if (lacking === undefined) {
-      this.#lackingSinceMs = undefined;
+    if (checkpoint?.version === this.#settings.version) this.#settleBy(checkpoint);
+    const obstacle = this.#obstacleIn(checkpoint);
+    if (obstacle === undefined) {
+      this.#hinderedSinceMs = undefined;
       this.#lastWarning = undefined;
       return;
     }
+    // Not at once, as this instance may be about to be elected.
     const nowMs = this.#deps.clock.monotonicMs();
-    this.#lackingSinceMs ??= nowMs;
-    if (nowMs - this.#lackingSinceMs < WARN_AFTER_TIMEOUTS * this.#settings.sessionTimeoutMs)
-      return;
-    this.#warn(
-      checkpoint === undefined
-        ? 'the database still has no checkpoint, so this standby waits; if the active instance writes to another database, give each its own `name`'
-        : `the active instance does not read ${lacking}, so this standby waits until it takes over; to run both at once, give each its own name and tables`,
-    );
+    this.#hinderedSinceMs ??= nowMs;
+    if (nowMs - this.#hinderedSinceMs >= WARN_AFTER_TIMEOUTS * this.#settings.sessionTimeoutMs)
+      this.#warn(obstacle);
+  }
+
+  /** The active instance may have another database, version or topics. Then no wait would end. */
+  #obstacleIn(checkpoint: Checkpoint | undefined): string | undefined {
+    if (checkpoint === undefined)
+      return 'the database still has no checkpoint, so this standby waits; if the active instance writes to another database, give each its own `name`';
+    const { version } = this.#settings;
+    const waits =
+      'waits until it takes over; to run both at once, give each its own name and tables';
+    if (checkpoint.version !== version)
+      return `the database has the rows of version ${checkpoint.version ?? 'none'}, so this standby with version ${version ?? 'none'} ${waits}`;
+    const stored = checkpointsOf(checkpoint);
+    const lacking = this.#deps.topics.find((name) => !stored.some(({ topic }) => topic === name));
+    return lacking && `the active instance does not read ${lacking}, so this standby ${waits}`;
   }
 
   #settleBy(checkpoint: Checkpoint | undefined): void {

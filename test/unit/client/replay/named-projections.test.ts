@@ -173,7 +173,7 @@ test('two instances that are both elected apply each record once', async () => {
 });
 
 test('rows without a checkpoint are cleared, and so are those of another version', async () => {
-  const { db, start, append, run } = await instancesWorld();
+  const { db, start, append, run, pass } = await instancesWorld();
   db.rows = ['of another program'];
   await append();
   const old = await start();
@@ -181,6 +181,9 @@ test('rows without a checkpoint are cleared, and so are those of another version
   const next = await start({ version: 2, write: (_, tx) => tx.rows.push('new') });
   const rows = next.projection.caughtUp.then(() => db.rows);
   await run(old.projection.reached(await append()));
+  await pass(1_000);
+  expect(next.warnings()).toEqual([]);
+  await pass(30_000);
   expect(next.warnings()).toEqual([expect.stringContaining('its own name and tables')]);
   await run(old.projection.close());
   expect(await run(rows)).toEqual(['new']);

@@ -301,5 +301,7 @@ test('health, readiness and metrics answer, by the conventions of Prometheus', a
   for (const name of names) await ask(['topic', 'create', name, '--partitions', '5']);
   await ask(['produce', names[0]!], 'one\n');
   const after = await metrics();
-  expect(after.series).toEqual(before.series);
+  // The series of problems appear with the first check of the cluster, whenever that is.
+  const fixed = ({ series }) => series.filter((name) => !name.startsWith('varve_cluster_problems'));
+  expect(fixed(after)).toEqual(fixed(before));
 });

@@ -1,3 +1,4 @@
+import { outcomesOf } from '../../src/client/admin/failed-items.ts';
 import type { Client, ClientOptions } from '../../src/client/api/client.ts';
 import { openClient } from '../../src/client/client.ts';
 import { UNTIL_READABLE_END } from '../../src/client/consumer/consumer-options.ts';
@@ -102,8 +103,10 @@ export class OperatedCluster {
     await this.servers.run(producer.close());
   }
 
+  /** Does nothing where the broker refuses, as it does for a compacted topic. */
   async deleteRecords(topic: string, partition: number, beforeOffset: number): Promise<void> {
-    await this.#change(this.#operator.admin().deleteRecords([{ topic, partition, beforeOffset }]));
+    const admin = this.#operator.admin();
+    await this.#change(outcomesOf(admin.deleteRecords([{ topic, partition, beforeOffset }])));
   }
 
   /** What a partition holds. */

@@ -2,7 +2,8 @@ import { expect, test } from 'vitest';
 import { queueWorld } from '../../../support/queue-world.ts';
 
 test('jobs that compaction takes are logged with their number, but not those before a new queue', async () => {
-  const world = await queueWorld({}, { settings: { 'log.cleaner.backoff.ms': '500ms' } });
+  const settings = { 'log.cleaner.backoff.ms': '500ms' };
+  const world = await queueWorld({ holdRetention: false }, { settings });
   const { run, pass, admin, client, cluster } = world;
   const set = { 'cleanup.policy': 'compact', 'max.compaction.lag.ms': '100' };
   await run(admin.alterConfigs([{ name: 't', set }]));

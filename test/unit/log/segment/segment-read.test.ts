@@ -137,6 +137,7 @@ describe('reading a segment', () => {
     expect(await findBatch(open(), written.segment, offset(15))).toEqual({
       position: written.positions[2],
       baseOffset: 14,
+      isControl: false,
     });
     expect(await findBatch(open(), written.segment, offset(99))).toEqual({
       position: written.segment.sizeInBytes,

@@ -17,6 +17,7 @@ describe('the codecs', () => {
         { name: 'empty', partitionCount: 0, replicationFactor: 0, configs: {} },
       ],
       validateOnly: true,
+      force: false,
     };
     const encoded = createTopics.request.encode(request);
     expect(encoded.constructor).toBe(Uint8Array);
@@ -24,7 +25,11 @@ describe('the codecs', () => {
   });
 
   test('fill in what was not sent', () => {
-    expect(createTopics.request.decode(bytes())).toEqual({ topics: [], validateOnly: false });
+    expect(createTopics.request.decode(bytes())).toEqual({
+      topics: [],
+      validateOnly: false,
+      force: false,
+    });
   });
 
   test('leave an error that is not there undefined', () => {

@@ -128,9 +128,8 @@ class GroupProgress {
     const behind: string[] = [];
     for (const end of [...this.#ends.values()].flat()) {
       const name = partitionName(end);
-      const { offset = -1, lag = -1 } = known.get(name) ?? {};
-      // Without a lag, the records before the end may have been deleted.
-      if (end.offset === 0 || offset >= end.offset || lag === 0) continue;
+      const { offset = -1 } = known.get(name) ?? {};
+      if (end.offset === 0 || offset >= end.offset) continue;
       const clientId = clientIdOf(members, end);
       if (await this.#hasNothingToRead(end, offset, clientId, options)) continue;
       const isAmbiguous =

@@ -301,7 +301,8 @@ test('health, readiness and metrics answer, by the conventions of Prometheus', a
   for (const name of names) await ask(['topic', 'create', name, '--partitions', '5']);
   await ask(['produce', names[0]!], 'one\n');
   const after = await metrics();
-  // The series of problems appear with the first check of the cluster, whenever that is.
-  const fixed = ({ series }) => series.filter((name) => !name.startsWith('varve_cluster_problems'));
+  // A kind of problem or of state gets its series when it is first measured, whenever that is.
+  const fixed = ({ series }) =>
+    series.filter((name) => !/^varve_(cluster_problems|state_bytes)\{/.test(name));
   expect(fixed(after)).toEqual(fixed(before));
 });

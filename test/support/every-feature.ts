@@ -30,10 +30,12 @@ export async function loadedQueue(client: Client, name: string): Promise<QueueDe
   return queue;
 }
 
+const add = (sum: number, amount: unknown): number => sum + Number(amount);
+
 const wallets = (client: Client) =>
   client.eventStore('wallets', { value: 'json' }).entity({
     initial: 0,
-    apply: (sum, amount) => sum + Number(amount),
+    apply: add,
     snapshots: { every: 1, schema: 1 },
   });
 

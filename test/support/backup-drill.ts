@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Archive } from '../../src/backup/archive.ts';
 import type { Client } from '../../src/client/main.ts';
 import type { Store } from '../../src/object-store/store.ts';
 import { startCluster } from '../../src/testing/main.ts';
@@ -53,7 +54,7 @@ export async function backupDrill({ store, variables }: Destination): Promise<vo
 
   const original = await backUpUnderLoad(async (brokers) => {
     await killWhen('create', brokers, async () => {
-      const unfinished = Buffer.from((await store.get('backups/unfinished.json')) ?? []).toString();
+      const unfinished = JSON.stringify((await new Archive(store).unfinished('create')) ?? {});
       return (unfinished.match(/"bytes":\d{6}/g) ?? []).length >= 3;
     });
     assertNames(await finished(start('list')), 'has no complete backup');
@@ -80,7 +81,7 @@ export async function backupDrill({ store, variables }: Destination): Promise<vo
   const files = (await Array.fromAsync(store.list(`data/${original.bulkId}/`))).map(
     ({ name }) => name,
   );
-  const manifest = Buffer.from((await store.get(`backups/${original.second.id}.json`))!).toString();
+  const manifest = JSON.stringify(await new Archive(store).manifest(original.second.id));
   const [flipped, missing] = files.filter((name) =>
     manifest.includes(`"crc":${Number.parseInt(name.slice(-12, -4), 16)}`),
   );

@@ -114,12 +114,9 @@ export class DyingJobs {
   #revive(job: Job): void {
     const { firstBackoffMs, maxBackoffMs } = this.#owner.queue;
     // Even without a back-off, a worker that always fails must not spin.
-    const [firstMs, maxMs] = [firstBackoffMs, maxBackoffMs].map((ms) => Math.max(ms, MIN_RETRY_MS));
-    const waitMs = backoffMs(
-      { firstMs: firstMs!, maxMs: maxMs! },
-      job.failures - 1,
-      this.#deps.random,
-    );
+    const firstMs = Math.max(firstBackoffMs, MIN_RETRY_MS);
+    const maxMs = Math.max(maxBackoffMs, MIN_RETRY_MS);
+    const waitMs = backoffMs({ firstMs, maxMs }, job.failures - 1, this.#deps.random);
     this.#source.jobs.revive(job, this.#deps.nowMs(), waitMs);
     this.#source.changed();
     this.#owner.wake();

@@ -247,7 +247,6 @@ export class GroupAdmin {
   }
 }
 
-/** For a partition whose leader has not counted. */
 type Item = TopicPartition & { readonly error?: ErrorMessage | undefined };
 
 const allOffsets = ({ offsets }: { readonly offsets: readonly Item[] }): readonly Item[] => offsets;

@@ -1,6 +1,7 @@
 import type { Advice } from '../../model/problems.ts';
 import { utcText } from '../../model/quantities.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
+import { keyedKind } from '../../model/topic-kinds.ts';
 import type { DeletedTopicListing } from '../../rpc/generated/varve/v1/admin.ts';
 
 /**
@@ -13,7 +14,7 @@ export function historyAdvice(replaced: readonly DeletedTopicListing[]): Advice[
   const stores = replaced.filter(({ keyIndex }) => keyIndex === 'events');
   const snapshots = new Set(stores.map(({ name }) => snapshotTableOf(name)));
   const keyed = replaced.filter(
-    ({ name, keyIndex }) => (keyIndex === 'events' || keyIndex === 'table') && !snapshots.has(name),
+    ({ name, keyIndex }) => keyedKind(keyIndex) !== undefined && !snapshots.has(name),
   );
   // One without any time was purged on request, and only waits for its dead letters.
   const kept = keyed.filter(({ deletedAtMs, purgeAtMs }) => purgeAtMs > deletedAtMs);

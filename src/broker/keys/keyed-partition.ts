@@ -152,7 +152,7 @@ export class KeyedPartition {
     if (markers === undefined) return undefined;
     if (offsetOf(markers[0]!) <= at) return true;
     await this.committed(at);
-    const [first] = (await readAppend(this.partition, at)).records;
+    const [first] = (await readAppend(this.partition, at, 1)).records;
     const oldestMs = this.#deps.clock.wallMs() - this.partition.log.config.minCompactionLagMs;
     return first?.offset === at && first.timestampMs > oldestMs;
   }

@@ -1,10 +1,11 @@
 import { ApiError } from '../../model/errors.ts';
-import type { Offset } from '../../model/ids.ts';
+import { NO_PRODUCER_ID, type Offset } from '../../model/ids.ts';
 import { beginsAppend } from '../../records/append-id.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import type { Partition, ReadOptions } from '../../replication/partition.ts';
+import { MAX_ENTRIES } from '../../rpc/api/log-codecs.ts';
 import type { KeyRecord, KeyVersion } from '../../rpc/generated/varve/v1/key.ts';
 import { type CachedRecords, sizeOf } from './record-cache.ts';
 
@@ -104,21 +105,26 @@ function readsFor(offsets: readonly Offset[], span: number): PlannedRead[] {
  * In a copy of a topic, one batch has many appends, each beginning with its id, and the last one may
  * go on in the next batch.
  *
- * @param count its number of records, if known. Later batches are read only for that many.
+ * @param count its number of records, if known. Later batches are read only for that many. Without
+ *   it they are read while they are of the producer that wrote the first; an append has none.
  */
 export async function readAppend(
   partition: Partition,
   at: Offset,
-  count = 1,
+  count?: number,
 ): Promise<{ readonly records: KeyRecord[]; readonly endOffset: number }> {
   let records: KeyRecord[] = [];
+  let copier: number | undefined;
   for (let from = at; ; ) {
     const read = await readFrom(partition, from, ONE_BATCH, (offset) => Math.max(offset, from));
+    copier ??= read.producerId;
+    if (count === undefined && read.producerId !== copier) return { records, endOffset: from };
+    const most = count ?? (copier === NO_PRODUCER_ID ? 1 : MAX_ENTRIES);
     const next = read.records.find((record) => record.offset > at && beginsAppend(record));
-    const limit = from === at ? Number.POSITIVE_INFINITY : at + count;
+    const limit = from === at ? Number.POSITIVE_INFINITY : at + most;
     const endOffset = Math.min(next?.offset ?? read.nextOffset, limit);
     records = records.concat(read.records.filter(({ offset }) => offset < endOffset));
-    if (next !== undefined || endOffset <= from || endOffset >= at + count)
+    if (next !== undefined || endOffset <= from || endOffset >= at + most)
       return { records, endOffset };
     from = endOffset as Offset;
   }
@@ -152,22 +158,33 @@ function nextAmong(ascending: readonly number[]): NextWanted {
   };
 }
 
-/** `span` is the most offsets that one of the batches has. */
+interface BatchesRead {
+  readonly records: KeyRecord[];
+  /** The most offsets that one of the batches has. */
+  readonly span: number;
+  readonly nextOffset: number;
+  /** That of the last batch. */
+  readonly producerId: number;
+}
+
 async function readFrom(
   partition: Partition,
   from: Offset,
   options: ReadOptions,
   nextWanted: NextWanted,
-): Promise<{ readonly records: KeyRecord[]; readonly span: number; readonly nextOffset: number }> {
+): Promise<BatchesRead> {
   const read = await partition.read(from, options);
   const records: KeyRecord[] = [];
   let span = 1;
+  let producerId: number = NO_PRODUCER_ID;
   // Retention may have deleted the record since the index was asked.
-  if (!read.ok && from < partition.log.logStartOffset) return { records, span, nextOffset: from };
+  if (!read.ok && from < partition.log.logStartOffset)
+    return { records, span, nextOffset: from, producerId };
   if (!read.ok) throw new ApiError(read.error, read.detail);
   for (const batch of read.batches.flatMap(splitBatches)) {
     const { baseOffset, nextOffset } = batch;
     span = Math.max(span, nextOffset - baseOffset);
+    producerId = batch.producerId;
     let wanted = nextWanted(baseOffset) ?? nextOffset;
     if (wanted >= nextOffset) continue;
     const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
@@ -179,7 +196,7 @@ async function readFrom(
     }
   }
   read.release?.();
-  return { records, span, nextOffset: read.nextOffset };
+  return { records, span, nextOffset: read.nextOffset, producerId };
 }
 
 /**

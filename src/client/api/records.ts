@@ -22,8 +22,8 @@ export interface ProducerRecord<K, V> {
     | Iterable<readonly [string, Uint8Array | string | null]>
     | readonly OutgoingHeader[];
   /**
-   * Sends the record to this partition, bypassing the partitioner. It does not apply to a record
-   * that was read, which has an `offset`: that one goes where its key belongs.
+   * Sends the record to this partition, bypassing the partitioner. A record that was read, which
+   * has an `offset`, goes where its key belongs. To choose its partition, leave `offset` out.
    */
   readonly partition?: number;
   /** Ms since 1970; now, if not given. */

@@ -6,6 +6,7 @@ import type { Serialization } from '../api/serialization.ts';
 import { VarveError } from '../errors.ts';
 import { handled } from '../is-promise.ts';
 import { oneOf } from '../options.ts';
+import { withOrigin } from '../record-origin.ts';
 import { type Decoder, retriableDecoderOf, serializationError } from '../serializer.ts';
 import type { DecodeRetries } from './decode-retries.ts';
 import { corruption } from './lane.ts';
@@ -183,6 +184,7 @@ function untilMoved(reader: PartitionReader): Recipient {
 }
 
 function asBytes(cursor: RecordCursor, { topic, partition }: PartitionReader): ConsumerRecord {
-  const { offset, timestamp: timestampMs, key, value, headers } = cursor;
+  const { offset, timestamp: timestampMs, key, value } = cursor;
+  const headers = withOrigin(cursor.headers, partition);
   return { topic, partition, offset, timestampMs, key, value, headers };
 }

@@ -6,6 +6,7 @@ import type { ClientEnv, Tracing } from '../client-env.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { handled, isPromise } from '../is-promise.ts';
 import { onlyKnown, partitionIndex, wholeNumber } from '../options.ts';
+import { originOf } from '../record-origin.ts';
 import { type Encoder, encoderOf, promisedBytes, serializationError } from '../serializer.ts';
 import { TurnClock } from '../turn-clock.ts';
 import { ProducerBatch } from './producer-batch.ts';
@@ -99,9 +100,22 @@ export class RecordEncoder {
 /**
  * The partition that a record asks for, or -1. One that was read names the partition that it came
  * from, and its key may belong in another one.
+ *
+ * If the caller has changed that partition, the record is refused. Obeying would fail silently for
+ * the records that happen to come from the chosen partition.
  */
-export const wantedPartition = (given: Pick<AnyOutgoing, 'partition'>, topic: string): number =>
-  given.partition === undefined || 'offset' in given ? -1 : partitionIndex(given.partition, topic);
+export function wantedPartition(
+  given: Pick<AnyOutgoing, 'partition' | 'headers'> & { readonly offset?: unknown },
+  topic: string,
+): number {
+  const { partition } = given;
+  if (partition === undefined) return -1;
+  if (given.offset === undefined) return partitionIndex(partition, topic);
+  if ((originOf(given.headers) ?? partition) === partition) return -1;
+  throw argumentError(
+    `a record with an \`offset\` goes to the partition of its key; to send it to partition ${partition} of ${topic}, leave \`offset\` out`,
+  );
+}
 
 const cannotWrite = (what: string, topic: string): string =>
   `cannot write the ${what} of a record for ${topic}`;

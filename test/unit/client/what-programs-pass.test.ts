@@ -169,3 +169,19 @@ test("`until: 'end'` alone reads all records, and a time in seconds is refused",
     'give milliseconds: 1769860800000',
   );
 });
+
+test.each([[{}], [{ kind: 'x' }]])(
+  'another partition for a record that was read is refused until its offset is gone: %j',
+  async (headers) => {
+    const { client, run, failure } = await groupWorld(4);
+    const producer = client.producer();
+    await run(producer.send({ topic: 't', partition: 1, value: 'x', headers }));
+    const [record] = await run(Array.fromAsync(client.consumer({ ...all, topics: ['t'] })));
+    const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringContaining('`offset`') };
+    const moved = { ...record, partition: 3 };
+    expect(await failure(producer.send(moved))).toMatchObject(refusal);
+    expect(await failure(producer.schedule({ ...moved, delayMs: 1 }))).toMatchObject(refusal);
+    const { offset: _, ...rest } = moved;
+    expect((await run(producer.send(rest))).partition).toBe(3);
+  },
+);

@@ -3,6 +3,7 @@ import type { AnyRecord } from '../../client-env.ts';
 import { type BatchSource, RecordPuller } from '../../consumer/consumer-pullers.ts';
 import type { FetchBuffer } from '../../consumer/fetch-buffer.ts';
 import { type RecordDecoder, Unreadable } from '../../consumer/record-decoder.ts';
+import { withOrigin } from '../../record-origin.ts';
 import type { HeldPartition } from '../held-partition.ts';
 import type { JobQueue } from './job-queue.ts';
 import type { Job, PartitionJobs } from './partition-jobs.ts';
@@ -148,5 +149,8 @@ const copyOf = (record: ConsumerRecord): ConsumerRecord => ({
   ...record,
   key: record.key?.slice() ?? null,
   value: record.value?.slice() ?? null,
-  headers: record.headers.map(({ key, value }) => ({ key, value: value?.slice() ?? null })),
+  headers: withOrigin(
+    record.headers.map(({ key, value }) => ({ key, value: value?.slice() ?? null })),
+    record.partition,
+  ),
 });

@@ -30,7 +30,8 @@ export interface Loss {
 
 /**
  * The first part of a value whose content JSON would lose. JSON's usual forms are no loss: what
- * `toJSON` gives, the fields of an instance, and no field for one that is undefined.
+ * `toJSON` gives, the fields of an instance, and no field for one that is undefined. A Buffer is a
+ * loss, as nothing makes bytes of its `toJSON` again.
  */
 // Hot path: it allocates only for a loss.
 export function lostInJson(value: unknown, depth = 0): Loss | undefined {
@@ -40,6 +41,7 @@ export function lostInJson(value: unknown, depth = 0): Loss | undefined {
   if ('toJSON' in value && types.isDate(value))
     return Number.isNaN(value.getTime()) ? INVALID_DATE : undefined;
   if ('toJSON' in value && typeof value.toJSON === 'function') {
+    if (ArrayBuffer.isView(value)) return lossOf(value);
     const json: unknown = value.toJSON();
     if (json !== value) return json === undefined ? undefined : lostInJson(json, depth + 1);
   }
@@ -85,6 +87,33 @@ export function isSamePlainJson(one: unknown, other: unknown, depth = 0): boolea
   for (const name in one) if (!isSamePlainJson(one[name], other[name], depth + 1)) return false;
   for (const name in other) if (!Object.hasOwn(one, name)) return false;
   return true;
+}
+
+/** Copies the plain objects and lists of a value. One that is circular or too deep stays itself. */
+export function plainCopy(value: unknown): unknown {
+  const copy = copyOf(value, 0);
+  return copy === TOO_DEEP ? value : copy;
+}
+
+function copyOf(value: unknown, depth: number): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (depth === MAX_DEPTH) return TOO_DEEP;
+  if (Array.isArray(value)) {
+    const list = value.slice();
+    for (let at = 0; at < list.length; at++) {
+      list[at] = copyOf(list[at], depth + 1);
+      if (list[at] === TOO_DEEP) return TOO_DEEP;
+    }
+    return list;
+  }
+  if (!isPlain(value)) return value;
+  const fields = { ...value };
+  for (const name in fields) {
+    if (typeof fields[name] !== 'object') continue;
+    fields[name] = copyOf(fields[name], depth + 1);
+    if (fields[name] === TOO_DEEP) return TOO_DEEP;
+  }
+  return fields;
 }
 
 /** The places where two values differ. A missing field equals one that is undefined. */

@@ -7,6 +7,7 @@ import {
   isSamePlainJson,
   kindOf,
   lostInJson,
+  plainCopy,
 } from './differences.ts';
 import { VarveError } from './errors.ts';
 import { isPromise } from './is-promise.ts';
@@ -64,12 +65,11 @@ export function schemaEncoder(
   const readable = (stored: unknown, output: unknown): Attempt => {
     const text = tryJson(stored, what);
     if (typeof text !== 'string') return text;
-    const parsed: unknown = JSON.parse(text);
-    const read = tolerantly(parsed);
+    const read = tolerantly(JSON.parse(text));
     if (read.issues !== undefined) {
       const issues = describeIssues(read.issues);
       return {
-        message: `the schema could not read the stored ${what} back (${issues}): ${remedyOf(stored, parsed, stored === output)}`,
+        message: `the schema could not read the stored ${what} back (${issues}): ${remedyOf(stored, JSON.parse(text), stored === output)}`,
       };
     }
     const [change] = store === 'input' ? [] : differences(output, read.value);
@@ -90,7 +90,8 @@ export function schemaEncoder(
   };
 
   return (value) => {
-    const result = validate(value);
+    // A schema may change its input in place.
+    const result = validate(plainCopy(value));
     if (result.issues !== undefined)
       throw failure(`the schema refuses the ${what}: ${describeIssues(result.issues)}`);
     const output = result.value;

@@ -93,3 +93,20 @@ test('what a serializer throws becomes the cause', () => {
   });
   expect(error.cause).toBe(cause);
 });
+
+test.for([Buffer.from('a'), Uint8Array.of(1)])('bytes inside JSON are refused', (bytes) => {
+  expect(() => encoderOf('json', 'value')({ file: bytes })).toThrow(
+    /value.file is a.*cannot store/,
+  );
+});
+
+test('a schema that changes its input in place is applied once', () => {
+  const toCents = (order) => {
+    order.items[0].price *= 100;
+    return order;
+  };
+  const schema = v.pipe(v.any(), v.transform(toCents));
+  const order = { items: [{ price: 2 }] };
+  const read = decoderOf(schema, 'value')(encoderOf(schema, 'value')(order));
+  expect([order, read]).toEqual([{ items: [{ price: 2 }] }, { items: [{ price: 200 }] }]);
+});

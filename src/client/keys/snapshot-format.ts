@@ -25,7 +25,7 @@ export interface StoredSnapshot {
 
 /** @throws VarveError if the state would not be loaded as it is */
 export function textOf(state: unknown): Pick<StoredSnapshot, 'tagged' | 'text'> {
-  const writer = new StateWriter({ findsRepeats: true });
+  const writer = new StateWriter({ refusesRepeats: true });
   const text = [...writer.chunks(state)].join('');
   return { tagged: writer.hasTags, text };
 }

@@ -4,12 +4,14 @@ import { VarveError } from '../errors.ts';
 
 /**
  * A state as JSON. What JSON cannot express stands as `{"$varve": TYPE, "value": …}`. A state of
- * plain data has no such tags, and its text is that of `JSON.stringify`.
+ * plain data has no such tags, and its text is that of `JSON.stringify`. Objects are numbered in
+ * the order in which they begin, and the tag `Same` refers to an earlier one.
  */
 const TAG = '$varve';
-/** Also ends the walk of a state that contains itself. */
 const MAX_DEPTH = 4_000;
 const CHUNK_LENGTH = 64 * 1024;
+/** Half of what a Map can hold. */
+const NUMBERS_PER_MAP = 2 ** 23;
 
 const typedArrays = {
   Uint8Array,
@@ -41,15 +43,14 @@ export class StateWriter {
   /** The text needs `revive`. */
   hasTags = false;
   readonly #frames: Frame[] = [];
-  readonly #seen: Set<object> | undefined;
+  readonly #numbers: Map<object, number>[] = [new Map()];
+  readonly #refusesRepeats: boolean;
+  #count = 0;
   #text = '';
 
-  /**
-   * @param options with `findsRepeats`, an object in two places is refused. That costs memory
-   *   for each object
-   */
-  constructor({ findsRepeats }: { readonly findsRepeats?: boolean } = {}) {
-    this.#seen = findsRepeats ? new Set() : undefined;
+  /** @param options with `refusesRepeats`, an object in two places is refused */
+  constructor({ refusesRepeats = false }: { readonly refusesRepeats?: boolean } = {}) {
+    this.#refusesRepeats = refusesRepeats;
   }
 
   /** @throws VarveError for a part that would not be loaded as it is */
@@ -97,7 +98,7 @@ export class StateWriter {
         break;
       case 'object':
         if (value === null) this.#text += 'null';
-        else this.#writeObject(value);
+        else if (!this.#writeRepeat(value)) this.#writeObject(value);
         break;
       default:
         if (value !== undefined) throw this.#refusal(`is a ${typeof value}`);
@@ -105,10 +106,26 @@ export class StateWriter {
     }
   }
 
+  /** False if the object is new. Then it gets its number. */
+  #writeRepeat(value: object): boolean {
+    for (const numbers of this.#numbers) {
+      const number = numbers.get(value);
+      if (number === undefined) continue;
+      if (this.#frames.some(({ container }) => container === value))
+        throw this.#refusal('contains itself');
+      if (this.#refusesRepeats)
+        throw this.#refusal('is also in another place, and would be loaded as a copy');
+      this.#tag('Same', number);
+      return true;
+    }
+    if (this.#numbers[0]!.size === NUMBERS_PER_MAP) this.#numbers.unshift(new Map());
+    // Nothing can refer to a pair that a Map's iterator has just made.
+    if (this.#frames.at(-1)?.kind !== 'entries') this.#numbers[0]!.set(value, this.#count);
+    this.#count++;
+    return false;
+  }
+
   #writeObject(value: object): void {
-    if (this.#seen?.has(value))
-      throw this.#refusal('is also in another place, and would be loaded as a copy');
-    this.#seen?.add(value);
     const prototype: unknown = Object.getPrototypeOf(value);
     // By name: a test runner may make the objects of an application in another realm.
     const name = prototype === null ? '' : Object(prototype).constructor?.name;
@@ -174,10 +191,8 @@ export class StateWriter {
   }
 
   #tooDeep(): VarveError {
-    const seen = new Set<object>();
-    const again = this.#frames.findIndex(({ container }) => seen.size === seen.add(container).size);
-    this.#frames.length = again < 0 ? 3 : again;
-    return this.#refusal(again < 0 ? `has more than ${MAX_DEPTH} levels` : 'contains itself');
+    this.#frames.length = 3;
+    return this.#refusal(`has more than ${MAX_DEPTH} levels`);
   }
 
   #refusal(why: string): VarveError {
@@ -212,17 +227,24 @@ function placeOf(frames: readonly Frame[]): string {
   return `state${steps.join('')}`;
 }
 
-/** Turns the tags in parsed JSON into what they stand for. Changes `json` in place. */
-export function revive(json: unknown): unknown {
+/**
+ * Turns the tags in parsed JSON into what they stand for. Changes `json` in place.
+ *
+ * @param objects those that have begun so far, by their numbers
+ */
+export function revive(json: unknown, objects: unknown[] = []): unknown {
   if (typeof json !== 'object' || json === null) return json;
   const type: unknown = Reflect.get(json, TAG);
   const value = type === undefined ? json : Reflect.get(json, 'value');
+  if (type === 'Same') return objects[value];
+  const number = objects.push(undefined) - 1;
   if (Array.isArray(value)) {
-    for (let at = 0; at < value.length; at++) value[at] = revive(value[at]);
+    for (let at = 0; at < value.length; at++) value[at] = revive(value[at], objects);
   } else if (typeof value === 'object' && value !== null) {
-    for (const key of Object.keys(value)) value[key] = revive(value[key]);
+    for (const key of Object.keys(value)) value[key] = revive(value[key], objects);
   }
-  return type === undefined ? value : untagged(`${type}`, value as never);
+  objects[number] = type === undefined ? value : untagged(`${type}`, value as never);
+  return typeof objects[number] === 'object' ? objects[number] : objects.pop();
 }
 
 function untagged(type: string, value: never): unknown {

@@ -61,3 +61,19 @@ test.each([
     vi.useRealTimers();
   }
 });
+
+test('an object in two places is loaded as one', () => {
+  const [ann, since, tags] = [{ visits: 1n }, new Date(7), new Set([undefined, /a/])];
+  const state = reloaded({
+    tags,
+    byId: new Map([
+      [1, { since, tags }],
+      [2, ann],
+    ]),
+    again: [ann, since, tags],
+  });
+  expect(state.again).toEqual([ann, since, tags]);
+  expect(state.again[0]).toBe(state.byId.get(2));
+  expect(state.again[1]).toBe(state.byId.get(1).since);
+  expect(state.again[2]).toBe(state.tags);
+});

@@ -264,6 +264,8 @@ export class ElectedWriter {
         'the rows are from a topic that this instance does not read, so it rebuilds them',
       );
     const write = async (batch: Batch, replay: AnyReplay): Promise<void> => {
+      // The old rows stay until the log has given records in their place, or has none.
+      if (mustClear && batch.records.length === 0 && !replay.isLive) return;
       // Standbys trust the stored checkpoint, so it never passes a tombstone that was missed.
       const isWhole = await orAbort(replay.confirmTombstones(), term).catch(() => false);
       if (!isWhole || term.aborted) return;

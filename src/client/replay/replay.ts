@@ -352,8 +352,11 @@ export class Replay<K, V> implements api.Replay<K, V> {
       ({ tombstonesFrom }, at) => known[at]! > 0 && tombstonesFrom > seen[at]!,
     );
     if (missed !== undefined) this.#incomplete(new MissedTombstones(partitionName(missed)));
+    // The consumer would look up the first offsets anew, and pass what was deleted since the check.
+    const checked = wanted.filter(({ onlyCompacted }) => this.#mustBeWhole && !onlyCompacted);
+    const starts = [...known.map((offset, partition) => ({ partition, offset })), ...checked];
     await Promise.all(
-      known.map((offset, partition) => this.#consumer.seek({ topic, partition, offset })),
+      starts.map(({ partition, offset }) => this.#consumer.seek({ topic, partition, offset })),
     );
     // Nor does it need those in the compacted part, where the records that they delete are gone.
     const seenAtStart = firsts.map(({ tombstonesFrom, compactedTo }, at) =>

@@ -564,3 +564,26 @@ test('a `write` that rejects without a reason is tried only twice', async () => 
   await append();
   expect([await failure(projection.done), calls]).toEqual([undefined, 2]);
 });
+
+test('a rebuild keeps the rows and fails if records go right after its check', async () => {
+  const { db, start, run, pass, client, cluster } = await instancesWorld();
+  await cluster.addTopic('plain');
+  await run(client.producer().sendBatch(['0', '1'].map((value) => ({ topic: 'plain', value }))));
+  const old = await start({}, 'plain');
+  await run(old.projection.caughtUp);
+  const next = await start({ version: 2 }, 'plain');
+  let isChecked = false;
+  next.wire.aroundCall = async (method, send) => {
+    const answer = await send();
+    if (!isChecked && method === 'ListOffsets') {
+      isChecked = true;
+      const cut = { topic: 'plain', partition: 0, beforeOffset: 1 };
+      await client.admin().deleteRecords([cut]);
+    }
+    return answer;
+  };
+  const caughtUp = next.projection.caughtUp.catch((error) => error.code);
+  await run(old.projection.close());
+  await pass(5_000);
+  expect([await run(caughtUp), db.rows]).toEqual(['OFFSET_OUT_OF_RANGE', [0, 1]]);
+});

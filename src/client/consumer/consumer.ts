@@ -112,11 +112,17 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     };
   }
 
-  /** For projections. Only event stores and tables have appends. */
+  /**
+   * For projections. Only event stores and tables have appends.
+   *
+   * @param stores see `RecordDecoder.stores`
+   */
   atomicWrites(
+    stores: ReadonlySet<string>,
     before?: BeforeAppend,
   ): AsyncIterator<AtomicWrite<OutputOf<K>, OutputOf<V>>, undefined> {
     this.#begin();
+    this.#decoder.stores = stores;
     const hasAppends = (topic: string): boolean => {
       const keyIndex = this.#deps.metadata.topic(topic)?.keyIndex;
       return keyIndex !== 'none' && keyIndex !== 'lookup';

@@ -1,4 +1,5 @@
 import type { BatchView } from '../../records/batch-view.ts';
+import { isEraseMarker } from '../../records/erase-marker.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import type { OnUnreadable } from '../api/consumer.ts';
 import type { ConsumerRecord } from '../api/records.ts';
@@ -38,6 +39,11 @@ interface Recipient {
 /** Turns the records of batches into what the application reads. */
 export class RecordDecoder<K, V> {
   readonly onUnreadable: OnUnreadable;
+  /**
+   * In these topics, a record without a value is passed over unless it is an erase marker. Only a
+   * plain producer can write one. An entity ignores it, and a projection would see an erasure.
+   */
+  stores: ReadonlySet<string> | undefined;
   readonly #wantsBytes: boolean;
   readonly #decodeKey: Decoder;
   readonly #decodeValue: Decoder;
@@ -86,7 +92,10 @@ export class RecordDecoder<K, V> {
     try {
       while (cursor.advance()) {
         const { offset } = cursor;
-        if (offset >= reader.position && reader.wants(offset)) return offset < reader.endOffset;
+        if (offset < reader.position || !reader.wants(offset)) continue;
+        const isBlank =
+          !cursor.hasValue && this.stores?.has(reader.topic) && !isEraseMarker(cursor);
+        if (!isBlank) return offset < reader.endOffset;
       }
       return false;
     } catch (error) {

@@ -52,7 +52,7 @@ export class DatabaseFeed {
       for await (const write of this.replay.atomicWrites(ensureCapacity)) {
         this.#isDivisible = this.#records.length > 0;
         for (const record of 'records' in write ? write.records : [write])
-          if (!this.replay.isBlank(record)) this.#records.push(record);
+          this.#records.push(record);
         if (this.#records.length >= this.#limit.maxRecords) await this.#flush();
       }
     } catch (error) {

@@ -322,9 +322,8 @@ export class Projection<State> implements api.Projection<State> {
         this.#isApplying = true;
         if (this.#saving !== undefined) await this.#saving.catch(() => {});
         if ('records' in write) {
-          const events = write.records.filter((record) => !records.isBlank(record));
-          if (events.length > 0 && !(await this.#applyAppend(events))) return;
-        } else if (!records.isBlank(write)) {
+          if (!(await this.#applyAppend(write.records))) return;
+        } else {
           this.#inHand = write;
           const result = apply(this.#state, write as never);
           if (isPromise(result)) this.#adopt(await result, true);

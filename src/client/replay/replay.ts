@@ -1,7 +1,6 @@
 import type { Timer, Timers } from '../../env/ports.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
-import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Admin } from '../api/admin.ts';
 import type { PartitionOffset } from '../api/admin-records.ts';
@@ -59,7 +58,10 @@ interface Track {
 /** The part of a consumer that a replay uses. */
 type Reading<K, V> = Pick<Consumer, 'position' | 'seek' | 'stop' | 'close' | 'done'> & {
   guardedLoop(cutShort: () => void): AsyncIterator<ConsumerRecord<K, V>, undefined>;
-  atomicWrites(before?: BeforeAppend): AsyncIterator<AtomicWrite<K, V>, undefined>;
+  atomicWrites(
+    stores: ReadonlySet<string>,
+    before?: BeforeAppend,
+  ): AsyncIterator<AtomicWrite<K, V>, undefined>;
 };
 
 export interface ReplayDeps<K, V> {
@@ -214,19 +216,11 @@ export class Replay<K, V> implements api.Replay<K, V> {
 
   /** The loop of a projection, whose checkpoints never stand within an append. */
   atomicWrites(before?: BeforeAppend): AsyncIterable<AtomicWrite<K, V>> {
-    return { [Symbol.asyncIterator]: () => this.#loop(() => this.#consumer.atomicWrites(before)) };
-  }
-
-  /**
-   * Whether a record of a store has no value, and is no erase marker. Only a plain producer can
-   * write one. An entity passes over it, whereas a projection would take it for an erasure.
-   */
-  isBlank({ topic, value, headers }: ConsumerRecord<K, V>): boolean {
-    return (
-      value === null &&
-      this.#tracks.some((track) => track.topic === topic && track.isStore) &&
-      !headers.some(({ key }) => key === ERASE_HEADER)
-    );
+    const open = (): AsyncIterator<AtomicWrite<K, V>, undefined> => {
+      const stores = this.#tracks.filter(({ isStore }) => isStore).map(({ topic }) => topic);
+      return this.#consumer.atomicWrites(new Set(stores), before);
+    };
+    return { [Symbol.asyncIterator]: () => this.#loop(open) };
   }
 
   /** The last offset that each partition has now. It reads no record. */

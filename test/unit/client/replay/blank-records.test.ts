@@ -19,3 +19,18 @@ test('a plain tombstone in a store erases nothing, for a projection as for an en
   const entity = store.entity({ initial: [], apply: (events, event) => [...events, event] });
   expect((await run(entity.load('a'))).state).toEqual([1, 2]);
 });
+
+test('an event that is read as null is still an event', async () => {
+  const { run, admin, client } = await queueWorld();
+  await run(admin.createEventStore('s'));
+  const store = client.eventStore('s', { value: 'string' });
+  await run(store.append('a', ['null'], { expected: 'any' }));
+  await run(store.append('a', ['1', 'null'], { expected: 'any' }));
+  const projection = client.projection('s', {
+    value: 'json',
+    initial: [],
+    apply: (values, { value }) => [...values, value],
+  });
+  await run(projection.caughtUp);
+  expect(projection.state).toEqual([null, 1, null]);
+});

@@ -94,3 +94,14 @@ test('a wrong id or form is named', async () => {
       stderr: expect.stringContaining('give either'),
     });
 });
+
+test('a replay to the end fails rather than leave out records behind an open transaction', async () => {
+  const { cli, leaveOpen, send } = await world();
+  const end = await leaveOpen('late', 'out', { transactionTimeoutMs: 120_000 });
+  await send([0], 'out');
+  const held = await cli('replay out --until-end');
+  expect(held.stderr).toContain('an open transaction keeps out-0');
+  expect(held.code).not.toBe(0);
+  await end(true);
+  expect(await cli('replay out --until-end')).toMatchObject({ code: 0, stdout: '"late"\n0\n' });
+});

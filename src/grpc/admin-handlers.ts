@@ -87,7 +87,7 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
                 const topic = broker.findTopic(name);
                 return topic === undefined
                   ? undescribed(name, unknownTopic(name))
-                  : describeTopic(topic);
+                  : { ...describeTopic(topic), maxBatchBytes: topic.maxBatchBytes() };
               },
               (error) => undescribed(name, error),
             ),

@@ -6,6 +6,7 @@ import type {
 } from '../../controller/topics/change-topics.ts';
 import type { CreatedTopic, NewTopic } from '../../controller/topics/create-topics.ts';
 import { rememberedTable, tableOfStore } from '../../controller/topics/snapshot-tables.ts';
+import type { TopicLogConfig } from '../../log/topic-config.ts';
 import {
   COORDINATOR_TOPICS,
   liveTopic,
@@ -22,6 +23,7 @@ import type { TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { activeCompression } from '../../model/topic-compression.ts';
+import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import type { Change } from '../access/changes.ts';
 import { type MutationQuota, mutationQuota } from '../access/mutation-quota.ts';
 import { addPartitions, type Confirmed } from './add-partitions.ts';
@@ -44,6 +46,8 @@ export interface TopicView {
    */
   readonly keyIndex: string | undefined;
   readonly compressionType: string | undefined;
+  /** It parses the topic's settings, which is too slow for a list of all topics. */
+  maxBatchBytes(): number;
   readonly restore: TopicImage['restore'];
   readonly deletion: TopicImage['deletion'];
   readonly marks: TopicImage['marks'];
@@ -85,7 +89,8 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
     isSync: true,
     needs: () => [],
     shows: ({ name }) => onTopic('Describe', name),
-    run: ({ replicas: { image } }) => topicsByName(image).map((topic) => viewOf(image, topic)),
+    run: ({ replicas: { image }, topicDefaults }) =>
+      topicsByName(image).map((topic) => viewOf(image, topic, topicDefaults)),
   },
   listStoredTopics: {
     isSync: true,
@@ -95,31 +100,31 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
       ...onTopic('Describe', deletion?.name ?? name),
       or: onCluster('Describe'),
     }),
-    run: ({ replicas: { image } }) =>
-      [...image.topics.values()].map((topic) => viewOf(image, topic)),
+    run: ({ replicas: { image }, topicDefaults }) =>
+      [...image.topics.values()].map((topic) => viewOf(image, topic, topicDefaults)),
   },
   listMovingTopics: {
     isSync: true,
     needs: () => [onCluster('Describe')],
-    run: ({ replicas: { image } }) =>
+    run: ({ replicas: { image }, topicDefaults }) =>
       [...image.topics.values()]
         .filter(({ partitions }) => partitions.some(isMoving))
-        .map((topic) => viewOf(image, topic)),
+        .map((topic) => viewOf(image, topic, topicDefaults)),
   },
   findTopic: {
     isSync: true,
     needs: (name) => [onTopic('Describe', name)],
-    run({ replicas: { image } }, name) {
+    run({ replicas: { image }, topicDefaults }, name) {
       const topic = topicByName(image, name);
-      return topic && viewOf(image, topic);
+      return topic && viewOf(image, topic, topicDefaults);
     },
   },
   findTopicById: {
     isSync: true,
     needs: (topicId) => [onTopicWithId('Describe', topicId)],
-    run({ replicas: { image } }, topicId) {
+    run({ replicas: { image }, topicDefaults }, topicId) {
       const topic = liveTopic(image, topicId);
-      return topic && viewOf(image, topic);
+      return topic && viewOf(image, topic, topicDefaults);
     },
   },
   createTopics: {
@@ -271,13 +276,17 @@ function checkDeletion(
   return quota.take(topic?.partitions.length ?? 0);
 }
 
-const viewOf = (image: MetadataImage, topic: TopicImage): TopicView => ({
+const viewOf = (image: MetadataImage, topic: TopicImage, defaults: TopicLogConfig): TopicView => ({
   name: topic.name,
   topicId: topic.topicId,
   // Tools hide internal topics, and applications such as Debezium use the prefix too.
   isInternal: COORDINATOR_TOPICS.has(topic.name) || queueOfRedriveTopic(topic.name) !== undefined,
   keyIndex: topic.configs.get('key.index'),
   compressionType: activeCompression(topic.configs),
+  maxBatchBytes() {
+    const { maxMessageBytes, segmentBytes } = logConfigOf(image, topic.configs, defaults).config;
+    return Math.min(maxMessageBytes, segmentBytes);
+  },
   restore: topic.restore,
   deletion: topic.deletion,
   marks: topic.marks,

@@ -23,6 +23,8 @@ export interface TopicMetadata {
   readonly keyIndex: string;
   /** Undefined if producers choose. */
   readonly compressionType: string | undefined;
+  /** Undefined if the node does not tell it. */
+  readonly maxBatchBytes?: number | undefined;
   /** By index. */
   readonly partitions: readonly PartitionLeader[];
   /** Monotonic time in ms of the request. Later changes may be missing. */
@@ -240,7 +242,7 @@ export class ClusterMetadata {
   }
 
   #take(topic: TopicDescription, askedMs: number): void {
-    const { name, topicId, keyIndex = 'none', compressionType } = topic;
+    const { name, topicId, keyIndex = 'none', compressionType, maxBatchBytes } = topic;
     if (topic.error !== undefined) {
       this.#topics.delete(name);
       this.#failed(name, describeError(topic));
@@ -267,6 +269,7 @@ export class ClusterMetadata {
       topicIdBytes,
       keyIndex,
       compressionType,
+      maxBatchBytes,
       partitions,
       askedMs,
     });

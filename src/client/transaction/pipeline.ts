@@ -21,6 +21,7 @@ import type { AnyOutgoing } from '../producer/record-encoder.ts';
 import { isDue, PipelineCommitter } from './pipeline-committer.ts';
 import { type AnyPipelineOptions, splitOptions } from './pipeline-options.ts';
 import { PipelineResults } from './pipeline-results.ts';
+import { ResultSizes } from './result-sizes.ts';
 import { requireUnscheduled } from './transactional-producer.ts';
 import { Transactor } from './transactor.ts';
 
@@ -38,6 +39,7 @@ export class RunningPipeline {
   readonly #deps: GroupDeps;
   readonly #transactor: Transactor;
   readonly #results = new PipelineResults();
+  readonly #sizes: ResultSizes;
   readonly #committer: PipelineCommitter;
   readonly #driver: GroupDriver;
   #failure: { readonly error: unknown } | undefined;
@@ -64,6 +66,7 @@ export class RunningPipeline {
     this.#env = env;
     this.#deps = deps;
     this.#transactor = new Transactor(producer, env, deps);
+    this.#sizes = new ResultSizes(deps.metadata, this.#transactor.settings);
     this.#committer = new PipelineCommitter({
       group: member.group,
       transactor: this.#transactor,
@@ -143,9 +146,12 @@ export class RunningPipeline {
     const held = this.#driver.state.held.get(record.topic, record.partition)!;
     const out = new Output(context, this.#transactor.outbox, this.#env);
     await out.collect(() => this.#handler(record, out));
-    const records = out.records.some(isPromise) ? await this.#serialized(out) : out.records;
+    const records = out.records.some(isPromise)
+      ? await this.#serialized(out)
+      : (out.records as EncodedRecord[]);
+    if (!records.every(this.#sizes.surelyFits)) await this.#sizes.check(records, out.signal);
     // After a timeout `onError` may skip the record, and then nothing of it must be written.
-    if (!CallContext.isAborted(context)) this.#keep(held, record, records as EncodedRecord[]);
+    if (!CallContext.isAborted(context)) this.#keep(held, record, records);
   }
 
   /** Calls `onError`. What it sends for a skipped record becomes the result of that record. */

@@ -433,3 +433,36 @@ test.each(['stopped', 'idle'])(
     expect(await values()).toEqual([1, 2, 3]);
   },
 );
+
+test('a result that is too large for its topic reaches onError', async () => {
+  const { start, send, pass, values, offsets } = await pipelineWorld();
+  await send(numbers(0, 3));
+  void start(
+    {
+      onError(error, _, { send }) {
+        send({ topic: 'out', value: error.code });
+        return 'skip';
+      },
+    },
+    ({ value }, out) => out.send({ topic: 'out', value: value === 1 ? 'x'.repeat(2e6) : value }),
+  );
+  await pass(3_000);
+  expect([await values(), await offsets()]).toEqual([[0, 'MESSAGE_TOO_LARGE', 2], [3]]);
+});
+
+test('a large result is stored if it fits once compressed, or after its limit was raised', async () => {
+  const { start, send, pass, values, admin, run } = await pipelineWorld();
+  const large = ({ value }, out) => out.send({ topic: 'out', value: 'x'.repeat(value) });
+  const compressing = start({ output: { compression: 'gzip' } }, large);
+  await send([2e6]);
+  await pass(3_000);
+  await run(compressing.close());
+  void start({}, large);
+  await send([1]);
+  await pass(3_000);
+  const set = { 'max.message.bytes': '3000000' };
+  await run(admin.alterConfigs([{ name: 'out', set }]));
+  await send([2e6]);
+  await pass(3_000);
+  expect((await values()).map(({ length }) => length)).toEqual([2e6, 1, 2e6]);
+});

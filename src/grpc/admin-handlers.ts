@@ -166,9 +166,14 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
 
   listOffsets: async ({ partitions, confirmed, readCommitted }, broker) => ({
     partitions: await mapLimited(partitions, PARTITIONS_AT_A_TIME, async (query) => {
-      const { topic, partition, topicId, countFrom } = query;
+      const { topic, partition, topicId, countFrom, countTo } = query;
       const isolation = readCommitted ? 'read_committed' : 'read_uncommitted';
-      const known = { topicId: Buffer.from(topicId, 'base64url'), isolation, countFrom } as const;
+      const known = {
+        topicId: Buffer.from(topicId, 'base64url'),
+        isolation,
+        countFrom,
+        countTo,
+      } as const;
       const spec = query.latest && confirmed ? 'confirmed-latest' : offsetSpec(query);
       const result = await broker.listOffset(topic, partition, spec, known);
       return {

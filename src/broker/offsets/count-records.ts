@@ -37,8 +37,13 @@ const counted = new WeakMap<Log, { revision: number; ranges: Map<number, Counted
  * the log cannot be read, it counts offsets. The empty start of a copied store does not count.
  * Rejects only for an unexpected error.
  */
-export async function countRecords(partition: Partition, offset: number): Promise<number> {
-  const { log, lastStableOffset: end } = partition;
+export async function countRecords(
+  partition: Partition,
+  offset: number,
+  before: number = Number.POSITIVE_INFINITY,
+): Promise<number> {
+  const { log } = partition;
+  const end = Math.min(partition.lastStableOffset, before);
   const from = Math.max(offset, log.logStartOffset);
   if (from >= end) return 0;
   // A store that was filled begins with empty offsets.

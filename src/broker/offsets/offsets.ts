@@ -66,6 +66,8 @@ export interface KnownPartition {
   readonly isolation?: Isolation;
   /** With `latest`, asks for the `countRecords` from this offset on. */
   readonly countFrom?: number | undefined;
+  /** With `countFrom`, the partition counts as ending here, if its end is later. */
+  readonly countTo?: number | undefined;
 }
 
 const claim = (
@@ -142,11 +144,12 @@ export async function listOffset(
       leaderEpoch,
       ...(end < highWatermark && { highWatermark }),
     };
-    const { countFrom } = known;
+    const { countFrom, countTo = end } = known;
     if (countFrom === undefined) return latest;
     return await unlessOver(found.partition, async () => ({
       ...latest,
-      recordCount: await countRecords(found.partition, countFrom),
+      offset: Math.min(end, Math.max(0, countTo)),
+      recordCount: await countRecords(found.partition, countFrom, countTo),
     }));
   }
   const time = spec === 'max-timestamp' ? 'largest' : spec.timestampMs;

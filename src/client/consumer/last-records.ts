@@ -6,8 +6,8 @@ export class LastRecords {
   /** The offset to ask about next, and in the end the result. */
   start: number;
   isOver: boolean;
+  readonly end: number;
   readonly #first: number;
-  readonly #end: number;
   readonly #count: number;
   /** The highest offset that is known to have more than enough records after it. */
   #low: number | undefined;
@@ -16,7 +16,7 @@ export class LastRecords {
 
   constructor(first: number, end: number, count: number) {
     this.#first = first;
-    this.#end = end;
+    this.end = end;
     this.#count = count;
     this.#high = end;
     this.start = Math.max(first, end - count);
@@ -25,13 +25,13 @@ export class LastRecords {
 
   /** @param empty how many offsets from `start` on have no record */
   learn(empty: number): void {
-    const found = this.#end - this.start - empty;
+    const found = this.end - this.start - empty;
     this.isOver = found === this.#count || (found < this.#count && this.start === this.#first);
     if (this.isOver) return;
     if (found < this.#count) this.#high = this.start;
     else this.#low = this.start;
     if (this.#low === undefined) {
-      this.start = Math.max(this.#first, 2 * this.#high - this.#end);
+      this.start = Math.max(this.#first, 2 * this.#high - this.end);
       return;
     }
     this.start = Math.floor((this.#low + this.#high) / 2);

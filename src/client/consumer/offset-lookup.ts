@@ -116,7 +116,7 @@ export class OffsetLookup {
       open = open.filter(({ search }) => !search.isOver);
       if (open.length === 0) return searches.map((each) => each?.search.start);
       const queries = open.map(({ place, search }) =>
-        queryOf(place, { latest: true, countFrom: search.start }),
+        queryOf(place, { latest: true, countFrom: search.start, countTo: search.end }),
       );
       const answers = await this.#answers(queries, options, false);
       for (const [at, { search }] of open.entries()) {

@@ -172,3 +172,15 @@ test('the lag of a member counts neither markers nor aborted records', async () 
   await run(member[Symbol.asyncIterator]().next());
   expect(await run(member.lag())).toMatchObject([{ lag: 2 }]);
 });
+
+test('`last` is not misled by transactions that end during its search', async () => {
+  const { values, leaveOpen, producer, wire } = await transactionWorld();
+  for (const value of [1, 2, 3, 4, 5, 6]) await (await leaveOpen(value))(true);
+  const busy = producer();
+  wire.aroundCall = async (method, send) => {
+    if (method === 'ListOffsets')
+      await busy.transaction((tx) => tx.send({ topic: 'out', value: 7 }));
+    return await send();
+  };
+  expect(await values('out', { from: { last: 2 } })).toHaveLength(2);
+});

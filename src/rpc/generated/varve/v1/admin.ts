@@ -454,6 +454,7 @@ export interface OffsetQuery {
   readonly timestampMs?: number | undefined;
   readonly topicId: string;
   readonly countFrom?: number | undefined;
+  readonly countTo?: number | undefined;
 }
 
 export interface ListOffsetsResponse {

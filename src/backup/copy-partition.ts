@@ -105,7 +105,7 @@ export async function copyPartition(
   begun: PartitionCopy,
   deps: CopyDeps,
 ): Promise<PartitionBackup> {
-  const { startOffset: start, stableOffset: stable, endOffset: end } = log;
+  const { startOffset: start, stableOffset: stable, endOffset: end, arrivals } = log;
   const tail: Chunk[] = [];
   let copy = begun;
   let compactingTo = 0;
@@ -138,7 +138,7 @@ export async function copyPartition(
   // A key whose record was removed in favour of one after the cut would have no value at all.
   if (compactingTo > stable)
     throw new StaleError(`${log.name} is compacted faster than it is copied`);
-  return { ...copy, start, stable, end, tail };
+  return { ...copy, start, stable, end, tail, ...(arrivals.length > 0 && { arrivals }) };
 }
 
 type Read = Omit<ReadBatchesResponse, 'batches'> & {

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
+import type { Arrivals } from '../log/arrivals.ts';
 import type { TopicOrigin } from '../metadata/backups.ts';
 import type { TopicId } from '../model/ids.ts';
 import { DamageError } from '../object-store/store.ts';
@@ -54,8 +55,6 @@ export interface Page extends ChunkFacts {
   readonly count: number;
   /** Where the first chunk ends. */
   readonly firstTo: number;
-  /** The lowest `latestMs` of the chunks that have one; -1 for none. */
-  readonly oldestMs: number;
 }
 
 export type Entry = Chunk | Page;
@@ -100,6 +99,8 @@ export interface PartitionBackup extends PartitionCopy {
   readonly end: number;
   /** From `stable` to `end`, with empty batches for the transactions that were open. */
   readonly tail: readonly Chunk[];
+  /** Missing if there are none. */
+  readonly arrivals?: Arrivals;
 }
 
 export interface TopicBackup {
@@ -188,8 +189,6 @@ export const inlineChunks = (entries: readonly Entry[]): Chunk[] =>
 
 export const chunksOf = ({ chunks, tail }: PartitionBackup): Entry[] => [...chunks, ...tail];
 
-export const oldestOf = (entry: Entry): number => (isPage(entry) ? entry.oldestMs : entry.latestMs);
-
 export const countOf = (entries: readonly Entry[]): number =>
   entries.reduce((sum, entry) => sum + (isPage(entry) ? entry.count : 1), 0);
 
@@ -207,14 +206,12 @@ export function factsOf(entries: readonly Entry[]): ChunkFacts {
 
 export function pageOf({ page, entries }: PageContent): Page {
   const first = entries[0]!;
-  const times = entries.map(oldestOf).filter((ms) => ms >= 0);
   return {
     ...factsOf(entries),
     page,
     bytes: bytesOf(entries),
     count: countOf(entries),
     firstTo: isPage(first) ? first.firstTo : first.to,
-    oldestMs: times.reduce((a, b) => Math.min(a, b), times[0] ?? -1),
   };
 }
 

@@ -6,7 +6,8 @@ import { indexHolder } from './segment/index-memory.ts';
 import type { LogWriter } from './write/log-writer.ts';
 
 const SEGMENT_BYTES = 256;
-const LEADER_EPOCH_BYTES = 64;
+/** Of a leader epoch, or an arrival. */
+const ENTRY_BYTES = 64;
 
 /**
  * Charges a log and the indexes of its active segment to the node's budget. Derived states and
@@ -38,12 +39,12 @@ export class LogMemory {
   charge(): void {
     if (this.#isReleased) return;
     const { heap, offHeap } = this.#shared.budget;
-    const { segments, epochs, active } = this.#state;
+    const { segments, epochs, arrivals, active } = this.#state;
     heap.charge(
       this.#replica,
       FIXED_BYTES.replica +
         segments.length * SEGMENT_BYTES +
-        epochs.entries.length * LEADER_EPOCH_BYTES,
+        (epochs.entries.length + arrivals.length) * ENTRY_BYTES,
     );
     offHeap.charge(this.#indexes, active?.indexes?.memoryBytes ?? 0);
   }

@@ -1,5 +1,13 @@
 import { assert } from '../model/assert.ts';
 import { type LeaderEpoch, type Offset, offset } from '../model/ids.ts';
+import {
+  type Arrivals,
+  arrivalBefore,
+  arrivalsFrom,
+  NO_ARRIVALS,
+  precisionOf,
+  withArrival,
+} from './arrivals.ts';
 import { DerivedStates } from './derived/derived-states.ts';
 import { DerivedProducers } from './derived/producers/derived-producers.ts';
 import type { ProducerStates } from './derived/producers/producer-states.ts';
@@ -39,6 +47,7 @@ export class LogState extends LogOffsets {
   readonly epochs: LeaderEpochs;
   /** See `Log.markEpoch`. */
   epochMarker: EpochStart | undefined;
+  arrivals: Arrivals;
   readonly tail: LogTail;
   derived: DerivedStates;
   config: TopicLogConfig;
@@ -57,6 +66,7 @@ export class LogState extends LogOffsets {
     this.segments = recovered.segments;
     this.epochs = recovered.epochs;
     this.epochMarker = recovered.marker;
+    this.arrivals = recovered.arrivals ?? NO_ARRIVALS;
     this.derived = recovered.derived;
     this.config = config;
     this.corrupt = corrupt ?? null;
@@ -70,6 +80,14 @@ export class LogState extends LogOffsets {
   /** Whether the log has this record only in the bucket. */
   isEvicted(at: number): boolean {
     return at < this.evictedTo && at >= this.logStartOffset;
+  }
+
+  /** Notes that the records from this offset on arrive now. */
+  arrive(fromOffset: number, nowMs: number): void {
+    if (arrivalBefore(this.arrivals, fromOffset + 1) >= nowMs) return;
+    const timeMs = nowMs + precisionOf(this.config.retentionMs);
+    const current = arrivalsFrom(this.arrivals, this.logStartOffset);
+    this.arrivals = withArrival(current, { fromOffset, timeMs });
   }
 
   partBefore(evictedTo: Offset): EvictedPart {
@@ -169,6 +187,7 @@ export class LogState extends LogOffsets {
       totalBytes: this.sizeInBytes,
       epochs: epochs.entries.filter((entry) => entry.startOffset <= durable.endOffset),
       marker: this.epochMarker,
+      arrivals: this.arrivals,
     };
   }
 

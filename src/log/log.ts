@@ -13,6 +13,7 @@ import {
   type TopicPartition,
 } from '../model/ids.ts';
 import type { Refused } from '../model/refusal.ts';
+import type { Arrivals } from './arrivals.ts';
 import {
   type CleaningContext,
   CompactionPass,
@@ -137,6 +138,23 @@ export class Log {
     return this.#gap !== undefined && this.#gap.to >= start
       ? Math.min(this.#gap.from, start)
       : start;
+  }
+
+  /** The leader notes them as it appends. A follower, or a standby, sets those of its leader. */
+  get arrivals(): Arrivals {
+    return this.#state.arrivals;
+  }
+
+  set arrivals(arrivals: Arrivals) {
+    if (arrivals.length + this.#state.arrivals.length === 0) return;
+    this.#state.arrivals = arrivals;
+    if (this.#state.durable !== null) this.#shared.checkpoints.changed(this.writer);
+  }
+
+  /** Lets retention count from now for all records, as they have come back. */
+  arriveAnew(): void {
+    this.#state.arrive(0, this.#shared.clock.wallMs());
+    this.arrivals = this.#state.arrivals;
   }
 
   /** The first offset of the log. */

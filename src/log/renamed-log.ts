@@ -1,4 +1,5 @@
 import { SerialQueue } from '../env/concurrency.ts';
+import { isHiddenName } from '../model/hidden-name.ts';
 import { offset, partitionName, type TopicId, type TopicPartition } from '../model/ids.ts';
 import { BadSectorError } from './disk/bad-sectors.ts';
 import { LogCorruptError } from './disk/disk-health.ts';
@@ -65,6 +66,11 @@ export class RenamedLog {
     await areFree;
     await limited(() => log.close({ isInHurry: log.sizeInBytes < SAVED_FROM_BYTES }));
     await log.discard();
+    if (isHiddenName(this.#place.topic) && !isHiddenName(to.topic)) {
+      // An undelete is an arrival. After the rename a start could not tell that it was one.
+      log.arriveAnew();
+      await shared.checkpoints.save();
+    }
     await limited(async () => {
       if ((await shared.files.stat(`${root}/${from}`)) === undefined) return;
       await shared.files.rename(`${root}/${from}`, `${root}/${name}`);

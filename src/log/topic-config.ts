@@ -176,7 +176,7 @@ function declare(keyOf: KeyOf, unitKeys: UnitKeys = {}): SettingGroup<TopicDefau
       default: 7 * DAY_MS,
       min: -1,
       inUnits: unitKeys['retention.ms'] ?? {},
-      doc: 'Segments whose records are all older are deleted. -1: no limit.',
+      doc: 'Segments whose records are all older are deleted. A record counts from its timestamp, or from its arrival if that is later. -1: no limit.',
     }),
     retentionBytes: setting.bytes({
       key: keyOf('retention.bytes'),

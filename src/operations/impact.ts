@@ -320,26 +320,6 @@ function impactsOfDroppingJobs(queue: QueueDescription): Impact[] {
   return [{ text, deletes: true }];
 }
 
-/**
- * Nobody could read a deleted topic, but its records have aged. A short pause costs a reader that
- * keeps up nothing.
- */
-export function impactsOfUndeleting(
-  {
-    name,
-    topicId,
-    retentionMs,
-    deletedAtMs,
-  }: { name: string; topicId: string; retentionMs: number; deletedAtMs: number },
-  nowMs: number,
-): Impact[] {
-  const pauseMs = nowMs - deletedAtMs;
-  if (retentionMs < 0 || pauseMs < retentionMs / 10) return [];
-  const which = pauseMs >= retentionMs ? 'all its records' : 'those that are older';
-  const text = `${name} keeps records for ${spanText(retentionMs)}, and was deleted ${spanText(pauseMs)} ago. The next check of retention deletes ${which} for good, read or not. To keep them, undelete it with "varve topic undelete ${name} --id ${topicId} --config retention.ms=-1"`;
-  return [{ text, deletes: true }];
-}
-
 /** A change of `access.mode`. */
 export const impactsOfMode = (before: string | undefined, after: string | undefined): Impact[] =>
   before === 'enforce' && after !== 'enforce'

@@ -108,6 +108,8 @@ export class FollowedPartition {
     const { records, errorCode, logStartOffset, hasClaimedTimes } = push;
     const { partition } = this;
     if (errorCode !== Errors.NONE.code) return 'try later';
+    // Before the records, so that no checkpoint has those alone.
+    if (push.arrivals !== undefined) partition.log.arrivals = push.arrivals;
     for (const bytes of records) {
       const outcome = this.#append(bytes, hasClaimedTimes);
       if (!outcome.ok) {

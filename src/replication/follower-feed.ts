@@ -1,4 +1,5 @@
 import type { Timers } from '../env/ports.ts';
+import type { Arrivals } from '../log/arrivals.ts';
 import type { LogReadOutcome } from '../log/read/read-types.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { BrokerEpoch, NodeId, Offset } from '../model/ids.ts';
@@ -61,6 +62,8 @@ interface Session extends Subscription {
   lastServed: { readonly follower: Offset; readonly leader: Offset };
   /** The follower does not know the newest high watermark or log start offset. */
   hasStaleOffsets: boolean;
+  /** Those that were sent last. */
+  arrivals: Arrivals | undefined;
   isReading: boolean;
   /** The session waits in the throttle for permission to copy old records. */
   isQueued: boolean;
@@ -187,6 +190,7 @@ export class FollowerFeed {
       nextOffset,
       lastServed: { follower: nextOffset, leader: partition.log.logEndOffset },
       hasStaleOffsets: true,
+      arrivals: undefined,
       isReading: false,
       isQueued: false,
       isOver: false,
@@ -421,13 +425,16 @@ const NOTHING = {
   markerOffset: 0 as Offset,
   retryHorizon: 0,
   harmlessCount: 0,
+  arrivals: undefined,
 } as const;
 
 function pushOf(session: Session, records: readonly Uint8Array[]): ReplicaPush {
   session.hasStaleOffsets = false;
   const { highWatermark, logStartOffset } = session.partition.offsets;
   const { markerOffset } = session.partition.leader ?? NOTHING;
-  const { retryHorizon } = session.partition.log.producers;
+  const { producers, arrivals, harmlessFrom } = session.partition.log;
+  const sent = session.arrivals;
+  session.arrivals = arrivals;
   return {
     ...NOTHING,
     session: session.id,
@@ -435,7 +442,8 @@ function pushOf(session: Session, records: readonly Uint8Array[]): ReplicaPush {
     logStartOffset,
     records,
     markerOffset,
-    retryHorizon,
-    harmlessCount: logStartOffset - session.partition.log.harmlessFrom,
+    retryHorizon: producers.retryHorizon,
+    harmlessCount: logStartOffset - harmlessFrom,
+    arrivals: arrivals === sent ? undefined : arrivals,
   };
 }

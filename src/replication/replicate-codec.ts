@@ -1,5 +1,7 @@
 import { totalLength } from '../codec/pieces.ts';
-import { CorruptError, corruptIfBroken } from '../codec/reader.ts';
+import { ByteReader, CorruptError, corruptIfBroken } from '../codec/reader.ts';
+import type { Arrivals } from '../log/arrivals.ts';
+import { decodeArrivals, encodeArrivals } from '../log/format/arrival-times.ts';
 import { brokerEpoch, leaderEpoch, nodeId, offset } from '../model/ids.ts';
 import type { MessageCodec, Method } from '../rpc/method.ts';
 import {
@@ -309,6 +311,7 @@ function writeResponse(
     writer.integerField(8, push.markerOffset);
     writer.integerField(9, push.retryHorizon);
     writer.integerField(10, push.harmlessCount);
+    if (push.arrivals !== undefined) writer.bytesField(11, encodeArrivals(push.arrivals));
   }
   writer.integerField(2, round);
   return writer;
@@ -324,7 +327,8 @@ const pushSize = (push: ReplicaPush): number =>
   boolFieldSize(push.hasClaimedTimes) +
   integerFieldSize(push.markerOffset) +
   integerFieldSize(push.retryHorizon) +
-  integerFieldSize(push.harmlessCount);
+  integerFieldSize(push.harmlessCount) +
+  (push.arrivals === undefined ? 0 : bytesFieldSize(encodeArrivals(push.arrivals).length));
 
 const divergenceSize = (divergence: Divergence): number =>
   integerFieldSize(divergence.epoch + 1) + integerFieldSize(divergence.endOffset);
@@ -340,6 +344,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
   let markerOffset = 0;
   let retryHorizon = 0;
   let harmlessCount = 0;
+  let arrivals: Arrivals | undefined;
   const outer = reader.enter();
   while (reader.hasMore) {
     const tag = reader.tag();
@@ -353,6 +358,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
     else if (tag === integerTag(8)) markerOffset = reader.int64();
     else if (tag === integerTag(9)) retryHorizon = reader.int64();
     else if (tag === integerTag(10)) harmlessCount = reader.int64();
+    else if (tag === bytesTag(11)) arrivals = decodeArrivals(new ByteReader(reader.bytes()));
     else reader.skip(tag);
   }
   reader.leave(outer);
@@ -367,6 +373,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
     markerOffset: offset(markerOffset),
     retryHorizon,
     harmlessCount,
+    arrivals,
   };
 }
 

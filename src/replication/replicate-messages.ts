@@ -1,3 +1,4 @@
+import type { Arrivals } from '../log/arrivals.ts';
 import type { BrokerEpoch, LeaderEpoch, NodeId, Offset } from '../model/ids.ts';
 
 /**
@@ -67,6 +68,7 @@ export interface ReplicaPush {
   readonly markerOffset: Offset;
   readonly retryHorizon: number;
   readonly harmlessCount: number;
+  readonly arrivals?: Arrivals | undefined;
 }
 
 /** Where the follower's log diverges from the leader's. */

@@ -1,3 +1,4 @@
+import { type Arrivals, arrivalBefore } from '../log/arrivals.ts';
 import type { TierPointer } from '../metadata/tiers.ts';
 import { type Expiry, expiryText } from '../object-store/store.ts';
 import type { ChunkEntry, Entry } from './format/manifest.ts';
@@ -13,6 +14,11 @@ export interface EarlyExpiry extends Expiry {
   readonly offset: number;
 }
 
+interface Retention {
+  readonly retentionMs: number;
+  readonly arrivals: Arrivals;
+}
+
 /**
  * Finds lifecycle rules that delete objects of a partition before their retention ends. Its methods
  * throw `StoreError`.
@@ -20,21 +26,21 @@ export interface EarlyExpiry extends Expiry {
 export class ExpiryWatch {
   found: EarlyExpiry | undefined;
   readonly #objects: PartitionObjects;
-  readonly #retentionMs: () => number;
+  readonly #retention: () => Retention;
   #sampled = { root: '', retentionMs: 0, ticksAgo: 0 };
   /** How far a failed `check` has come. A first eviction may need thousands of requests. */
   #checkedTo = 0;
 
-  constructor(objects: PartitionObjects, retentionMs: () => number) {
+  constructor(objects: PartitionObjects, retention: () => Retention) {
     this.#objects = objects;
-    this.#retentionMs = retentionMs;
+    this.#retention = retention;
   }
 
   /** Call it at each tick. When due, it asks about the first and last chunk, and the one found. */
   async sample(pointer: TierPointer): Promise<void> {
     const { found } = this;
     const { root, startOffset, endOffset } = pointer;
-    const retentionMs = this.#retentionMs();
+    const { retentionMs } = this.#retention();
     const isSame = root === this.#sampled.root && retentionMs === this.#sampled.retentionMs;
     if (isSame && ++this.#sampled.ticksAgo < (found ? ALERT_TICKS : QUIET_TICKS)) return;
     const offsets = [startOffset, found?.offset ?? startOffset, endOffset - 1];
@@ -73,7 +79,7 @@ export class ExpiryWatch {
           if (!expiries.has(name))
             expiries.set(name, await objects.bucket.expiryOf(objects.folder + name));
           const expiry = expiries.get(name);
-          if (expiry !== undefined && expiry.atMs < retainedUntilMs(chunk, this.#retentionMs()))
+          if (expiry !== undefined && expiry.atMs < retainedUntilMs(chunk, this.#retention()))
             return { ...expiry, offset: chunk.baseOffset };
         }
         onSafe?.(chunk);
@@ -92,7 +98,11 @@ export function expiryProblem(expiry: Expiry, { startOffset, evictedTo }: TierPo
 const covers = ({ baseOffset, endOffset }: Entry, at: number): boolean =>
   baseOffset <= at && at < endOffset;
 
-function retainedUntilMs({ maxTimestampMs, uploadedMs }: ChunkEntry, retentionMs: number): number {
+function retainedUntilMs(
+  { maxTimestampMs, uploadedMs, endOffset }: ChunkEntry,
+  { retentionMs, arrivals }: Retention,
+): number {
   if (retentionMs < 0) return Number.POSITIVE_INFINITY;
-  return (maxTimestampMs < 0 ? uploadedMs : maxTimestampMs) + retentionMs;
+  const latestMs = maxTimestampMs < 0 ? uploadedMs : maxTimestampMs;
+  return Math.max(latestMs, arrivalBefore(arrivals, endOffset)) + retentionMs;
 }

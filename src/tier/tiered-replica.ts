@@ -42,7 +42,10 @@ export class TieredReplica {
     this.#objects = reader.objectsOf(partition);
     this.#deps = deps;
     this.#check = new EvictionCheck(this.#objects);
-    this.expiry = new ExpiryWatch(this.#objects, () => deps.replicas.retentionMsOf(partition));
+    this.expiry = new ExpiryWatch(this.#objects, () => ({
+      retentionMs: deps.replicas.retentionMsOf(partition),
+      arrivals: partition.log.arrivals,
+    }));
     const task = (what: string) =>
       new Task(what, deps, { partition: partitionName(partition.topicPartition) });
     this.#tasks = {

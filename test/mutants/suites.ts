@@ -218,6 +218,7 @@ const all: readonly Suite[] = [
     'test/unit/controller/topics/compressed-topics.test.ts',
   ]),
   vitest('erased-jobs', ['test/unit/broker/erasures/job-guard.test.ts']),
+  vitest('arrivals', ['arrivals.test.ts', 'test/unit/tier/leader/tier-leader.test.ts']),
   vitest('backups', ['test/unit/backup']),
   vitest('undelete', [
     'test/unit/broker/topics/undelete.test.ts',

@@ -64,7 +64,7 @@ export async function selectTopic(
       own.root,
       leaderEpoch,
     );
-    return { ...own, ...(await sample(objects, own)), backup };
+    return { ...own, hasKeys: await hasKeyHashes(objects, own), backup };
   });
   const markers = found
     .flatMap(({ root }) => root.pages)
@@ -93,10 +93,9 @@ export async function selectTopic(
     topics: [backup],
   };
   const histories = historiesOf(backup);
-  const firstTimes = found.map(({ firstMs }) => firstMs);
   return {
     manifest,
-    topics: [{ backup, name, histories, limits: histories.map(noLimit), firstTimes }],
+    topics: [{ backup, name, histories, limits: histories.map(noLimit) }],
     warnings: [...warningsOf(topic, found, isStore, options)],
     markers,
   };
@@ -111,12 +110,9 @@ function countPartitions(topic: ChosenTopic, { partitionCount }: BucketOptions):
   );
 }
 
-/** The first chunk shows the age of a partition. Only an event store has hashes of its keys. */
-async function sample(
-  objects: PartitionObjects,
-  { root }: FoundRoot,
-): Promise<{ readonly firstMs: number; readonly hasKeys: boolean }> {
-  if (root.pages.length === 0) return { firstMs: -1, hasKeys: false };
+/** Only an event store has hashes of its keys. */
+async function hasKeyHashes(objects: PartitionObjects, { root }: FoundRoot): Promise<boolean> {
+  if (root.pages.length === 0) return false;
   const first = await orDamage(objects.chunkAt(root, root.startOffset));
   const last = await orDamage(objects.chunkAt(root, endOf(root) - 1));
   let hasKeys = false;
@@ -124,7 +120,7 @@ async function sample(
     const hashes = chunk instanceof DamageError ? [] : await orDamage(objects.keyHashes(chunk));
     hasKeys ||= !(hashes instanceof DamageError) && hashes.length > 0;
   }
-  return { firstMs: first instanceof DamageError ? -1 : first.maxTimestampMs, hasKeys };
+  return hasKeys;
 }
 
 function* warningsOf(

@@ -1,5 +1,6 @@
 import { Retry } from '../../client/retry.ts';
 import { mapLimited } from '../../env/concurrency.ts';
+import { type Arrivals, NO_ARRIVALS } from '../../log/arrivals.ts';
 import { liveTopic, type TopicImage } from '../../metadata/image.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
@@ -39,6 +40,11 @@ export interface Piece {
   readonly unchecked: boolean;
 }
 
+type FillRequest = Omit<Piece, 'to'> & {
+  readonly startOffset: number;
+  readonly arrivals?: Arrivals | undefined;
+};
+
 /** The bytes of the files that a topic is restored from. */
 export const bytesToRestore = ({ histories, limits }: SelectedTopic): number =>
   bytesOf(histories.flatMap((history, at) => chunksWithin(history, 0, limits[at]!.end)));
@@ -77,9 +83,10 @@ export async function restorePartition(
 ): Promise<void> {
   const { cluster, transfer } = deps;
   const { end } = target.limits[index]!;
-  const start = Math.min(target.histories[index]!.start, end);
+  const history = target.histories[index]!;
+  const start = Math.min(history.start, end);
   const send = (piece: Omit<Piece, 'to'>, startOffset = 0) =>
-    appendPaced(deps, target, index, { ...piece, startOffset });
+    appendPaced(deps, target, index, { ...piece, startOffset, arrivals: history.arrivals });
   const findEnd = () => send({ batches: NOTHING, unchecked: false }, start);
   for (let at = await findEnd(); at !== end; at = await findEnd()) {
     for await (const piece of piecesFrom(deps, target, index, at, pieceBytes)) {
@@ -94,7 +101,7 @@ export async function appendPaced(
   { cluster, skipsUploadWait }: Pick<FillDeps, 'cluster' | 'skipsUploadWait'>,
   target: ClosedTopic,
   partition: number,
-  request: Omit<Piece, 'to'> & { readonly startOffset: number },
+  request: FillRequest,
 ): Promise<number> {
   let response = await append(cluster, target, partition, request);
   const retry = new Retry(cluster.env, { signal: cluster.signal }, BETWEEN_POLLS);
@@ -113,9 +120,12 @@ function append(
   cluster: Cluster,
   topic: ClosedTopic,
   partition: number,
-  request: Omit<Piece, 'to'> & { readonly startOffset: number },
+  { arrivals = NO_ARRIVALS, ...request }: FillRequest,
 ): Promise<RestoreBatchesResponse> {
-  return callLeader(cluster, topic, partition, backupMethods.restoreBatches, request);
+  return callLeader(cluster, topic, partition, backupMethods.restoreBatches, {
+    ...request,
+    arrivals,
+  });
 }
 
 export async function spanOf(

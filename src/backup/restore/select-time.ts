@@ -148,18 +148,8 @@ async function topicAt(
     warnings.push(
       `backup ${manifest.id} shows ${utcText(manifest.timeMs)}, so it lacks what was written to ${topic} from then until that time`,
     );
-  const firstTimes: number[] = [];
-  for (const each of partitions) firstTimes.push(Math.min(untilMs, await firstTime(archive, each)));
-  const topics = [{ backup: { ...newest, configs }, name, histories, limits, firstTimes }];
+  const topics = [{ backup: { ...newest, configs }, name, histories, limits }];
   return { manifest, topics, around, warnings };
-}
-
-/** The timestamp of the first restored batch, or -1. */
-async function firstTime(archive: Archive, { history, end }: PartitionAt): Promise<number> {
-  for await (const batches of batchesOf(archive, history, history.start, end.offset))
-    for (const { isControl, recordCount, maxTimestamp } of batches)
-      if (!isControl && recordCount > 0) return maxTimestamp;
-  return -1;
 }
 
 /** From an open transaction on, records come from the newest backup, which may have lost some. */

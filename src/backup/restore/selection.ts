@@ -13,8 +13,6 @@ export interface SelectedTopic {
   readonly name: string;
   readonly histories: readonly History[];
   readonly limits: readonly Limit[];
-  /** For a restore to a time: when partitions begin. A file's time counts later records, too. */
-  readonly firstTimes?: readonly number[];
   /** For a promotion: what the standby has of it. */
   readonly present?: { readonly ends: readonly number[]; readonly replicationFactor: number };
 }

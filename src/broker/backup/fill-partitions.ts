@@ -1,5 +1,8 @@
 import { CorruptError } from '../../codec/reader.ts';
+import { NO_ARRIVALS, withArrival } from '../../log/arrivals.ts';
+import { isBeingImported } from '../../metadata/backups.ts';
 import {
+  activeStandby,
   liveTopic,
   type MetadataImage,
   type TopicImage,
@@ -30,13 +33,18 @@ const COMMIT_TIMEOUT_MS = 20_000;
  */
 export async function restoreBatches(
   services: BrokerServices,
-  { place, batches, unchecked, startOffset }: RestoreBatchesRequest,
+  { place, batches, unchecked, startOffset, arrivals }: RestoreBatchesRequest,
 ): Promise<RestoreBatchesResponse> {
   const { replicas, clock } = services;
   const { topicId = '', partition: index = 0 } = place ?? {};
-  const partition = replicas.partition(runningRestore(replicas.image, topicId, index).name, index);
+  const topic = runningRestore(replicas.image, topicId, index);
+  const partition = replicas.partition(topic.name, index);
   if (partition?.isLed !== true) throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
   const { log } = partition;
+  // A standby and an import keep the times that the records had.
+  if (activeStandby(replicas.image) === undefined && !isBeingImported(topic)) log.arriveAnew();
+  else if (arrivals.length > 0) log.arrivals = arrivals.reduce(withArrival, NO_ARRIVALS);
+  partition.leader?.offsetsMoved();
   // The new batches reach the disks while the next ones are on their way.
   const safeOffset = log.logEndOffset;
   append(partition, batches, unchecked);

@@ -57,6 +57,7 @@ export function noteEnd(log: Log): NotedEnd {
     tombstonesFrom: log.tombstonesFrom,
     compactedTo: log.compactedTo,
     uncheckedBefore: log.uncheckedBefore,
+    arrivals: log.arrivals,
   };
 }
 

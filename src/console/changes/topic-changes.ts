@@ -10,7 +10,6 @@ import {
   protectedOf,
   whyNoneIsKept,
 } from '../../operations/assess-impact.ts';
-import { impactsOfUndeleting } from '../../operations/impact.ts';
 import { planTopicSteps, type TopicPlan, type TopicStep } from '../../operations/topic-plan.ts';
 import type { TopicChange } from '../api.ts';
 import { list, partition, partitionsOf, text, topic, whole } from '../inputs.ts';
@@ -113,13 +112,12 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
 
   undeleteTopic: change(
     { topic, topicId, newName: topic },
-    async ({ topic, topicId, newName }, { admin, asking }) => {
+    async ({ topic, topicId, newName }, { admin }) => {
       const deleted = await findDeleted(admin, topic, topicId);
       const { partitionCount } = deleted;
       const as = newName === topic ? '' : ` as ${newName}`;
       return {
         summary: `Brings ${topic} back${as}, with the messages in its ${counted(partitionCount, 'partition')} and the offsets of its groups.`,
-        ...warningsOf(impactsOfUndeleting(deleted, asking.nowMs), topic),
         async apply() {
           const undeleted = await admin.undeleteTopic(topic, { topicId, newName });
           return doneText(`Undeleted ${topic}${as}`, undeleted);

@@ -8,6 +8,7 @@ import {
   type TopicPartition,
   topicId,
 } from '../../model/ids.ts';
+import type { Arrivals } from '../arrivals.ts';
 import { decodeChecked, encodeChecked } from './checked-file.ts';
 import type { JournalPoint } from './journal-format.ts';
 import { decodeEpochStart, decodeEpochs, type EpochStart, encodeEpochs } from './leader-epochs.ts';
@@ -79,6 +80,8 @@ export interface LogCheckpoint extends DurablePoint {
   readonly epochs: readonly EpochStart[];
   /** See `Log.markEpoch`. */
   readonly marker?: EpochStart | undefined;
+  /** These are in a file of their own, as they seldom change. */
+  readonly arrivals?: Arrivals;
 }
 
 /** What a broker that stops cleanly leaves for its next start. */

@@ -10,6 +10,7 @@ import type { LogReports } from '../log-reports.ts';
 import type { LogShared } from '../log-shared.ts';
 import { type CorruptLog, emptyLog, type LogContent, newDerived } from '../log-state.ts';
 import type { TopicLogConfig } from '../topic-config.ts';
+import { readArrivals } from '../write/arrivals-file.ts';
 import { readCheckpoints } from '../write/checkpoint-file.ts';
 import {
   type FoundJournal,
@@ -104,6 +105,9 @@ export class LogLoader {
       unsyncedTopics,
       cleanStop,
     } = await readCheckpoints(files, path);
+    const arrivalsOf = await readArrivals(this.#shared, path);
+    for (const [name, each] of checkpoints)
+      checkpoints.set(name, { ...each, arrivals: arrivalsOf(idOf(each)) });
     const journal = await readJournal(files, path, journaled);
     if (journal.torn !== null)
       this.#reporter.warn(journal.torn, journal.wasRemovedByOperator ? GIVEN_UP : TORN_TAIL);

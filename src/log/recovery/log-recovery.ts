@@ -1,6 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
 import type { File, FileSystem } from '../../env/ports.ts';
 import { type Offset, offset } from '../../model/ids.ts';
+import { type Arrivals, NO_ARRIVALS, withArrival } from '../arrivals.ts';
 import {
   type DerivedStates,
   newestSnapshots,
@@ -35,6 +36,7 @@ export interface RecoveredLog {
   /** See `Log.markEpoch`. */
   readonly marker?: EpochStart | undefined;
   readonly gap?: HarmlessGap | undefined;
+  readonly arrivals?: Arrivals;
   readonly derived: DerivedStates;
   /** `null` if there are no segments. */
   readonly durable: DurablePoint | null;
@@ -59,7 +61,7 @@ export interface RecoverySettings {
   readonly derived: DerivedStates;
   /** The writes of this log in the commit journal. */
   readonly journaled: readonly JournalWrite[];
-  /** The wall clock time that counts as the last append of producers found in the log. */
+  /** Counts as the last append of producers found in the log, and as the latest arrival. */
   readonly nowMs: number;
 }
 
@@ -457,6 +459,8 @@ class Recovery {
     const endOffset = durable?.endOffset ?? this.#logStartOffset;
     // The checkpoint that raises the log start still has the epochs before it.
     this.#epochs.truncateFromStart(this.#logStartOffset);
+    // No file tells when the records above the checkpoint arrived.
+    const { endOffset: fromOffset = 0, arrivals = NO_ARRIVALS } = checkpoint ?? {};
     return {
       segments: this.#segments,
       evictedTo: this.#evictedTo,
@@ -465,6 +469,10 @@ class Recovery {
       // A shorter log could reach the marker again with other records.
       marker: checkpoint?.marker?.startOffset === endOffset ? checkpoint.marker : undefined,
       gap: this.#gap,
+      arrivals:
+        endOffset > fromOffset
+          ? withArrival(arrivals, { fromOffset, timeMs: this.#settings.nowMs })
+          : arrivals,
       derived: this.#settings.derived,
       durable,
       uncheckedBefore:

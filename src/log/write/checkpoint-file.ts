@@ -12,6 +12,7 @@ import {
 import { CHECKPOINT_FILE } from '../format/file-names.ts';
 import { NO_JOURNAL } from '../format/journal-format.ts';
 import { readIfThere } from '../segment/index-files.ts';
+import { ArrivalsFile } from './arrivals-file.ts';
 
 export interface CheckpointSource {
   /** Called before the timer writes the checkpoints. What it saves is then covered by them. */
@@ -39,6 +40,7 @@ export class CheckpointFile {
   readonly #timers: Timers;
   readonly #health: DiskHealth;
   readonly #source: CheckpointSource;
+  readonly #arrivals: ArrivalsFile;
   #timer: Timer | null = null;
   /** The write that the timer started last. */
   #timedSave: Promise<void> = Promise.resolve();
@@ -57,6 +59,7 @@ export class CheckpointFile {
     this.#timers = ports.timers;
     this.#health = health;
     this.#source = source;
+    this.#arrivals = new ArrivalsFile(ports.files, settings.directory);
   }
 
   /** Reports a changed checkpoint. It is durable within the interval. */
@@ -102,10 +105,11 @@ export class CheckpointFile {
 
   #write(): Promise<void> {
     const { directory } = this.#settings;
-    return this.#health.guard(() => {
+    return this.#health.guard(async () => {
       const { logs, journal, unsyncedTopics, cleanStop } = this.#source.collect();
       const bytes = encodeCheckpoints(logs, journal, unsyncedTopics, cleanStop);
-      return replaceFile(this.#files, directory, CHECKPOINT_FILE, bytes);
+      await this.#arrivals.save(logs);
+      await replaceFile(this.#files, directory, CHECKPOINT_FILE, bytes);
     });
   }
 }

@@ -6,6 +6,7 @@ import { ownBytes } from '../../model/own-bytes.ts';
 import type { Refusal, Refused } from '../../model/refusal.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { refusalOfCorrupt, splitBatches } from '../../records/validate-batch.ts';
+import { arrivalBefore, precisionOf } from '../arrivals.ts';
 import { DerivedProducers } from '../derived/producers/derived-producers.ts';
 import {
   admitBatches,
@@ -129,8 +130,11 @@ export class LogAppender {
     // A repeat comes first: its producer must not hear that a stored batch was refused.
     const closed = checkWriter(batches, config, origin) ?? this.#checkMemory(batches, origin);
     if (closed !== null) return { ok: false, ...closed };
-    if (this.#mustRoll(appending)) this.closeActive();
     const baseOffset = state.logEndOffset;
+    const lateBeforeMs = nowMs - precisionOf(config.retentionMs);
+    if (batches.some(({ maxTimestamp }) => maxTimestamp < lateBeforeMs))
+      state.arrive(baseOffset, nowMs);
+    if (this.#mustRoll(appending)) this.closeActive();
     let at = baseOffset;
     for (const batch of batches) {
       batch.assignOffset(at, epoch);
@@ -228,11 +232,18 @@ export class LogAppender {
     // Like Kafka, this compares the timestamps of records instead of the clock, so that all
     // replicas roll at the same offset.
     const hasAge = segment.firstTimestampMs >= 0 && last.maxTimestamp >= 0;
+    // Late records may all have one timestamp, and their segment must end, too.
+    const { arrivals, logEndOffset } = this.#state;
+    const begunMs = Math.max(
+      segment.firstTimestampMs,
+      arrivalBefore(arrivals, segment.baseOffset + 1),
+    );
     return (
       size > Math.min(config.segmentBytes, MAX_INT32) ||
       (hasAge && last.maxTimestamp - segment.firstTimestampMs > config.segmentMs) ||
+      arrivalBefore(arrivals, logEndOffset + count) - begunMs > config.segmentMs ||
       segment.indexes!.isFull(config.segmentIndexBytes) ||
-      this.#state.logEndOffset + count - segment.baseOffset > MAX_INT32
+      logEndOffset + count - segment.baseOffset > MAX_INT32
     );
   }
 }

@@ -2,6 +2,7 @@ import { CorruptError } from '../../codec/reader.ts';
 import { FileError } from '../../env/ports.ts';
 import { replaceFile } from '../../env/replace-file.ts';
 import { type Offset, offset, partitionName, type TopicPartition } from '../../model/ids.ts';
+import { arrivalBefore } from '../arrivals.ts';
 import type { DerivedState } from '../derived/derived-state.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
@@ -185,7 +186,8 @@ export class LogTrimmer {
           limits.retentionMs < 0
             ? -1
             : await this.#maxTimestamp(segment, config.indexIntervalBytes, oldestMs);
-        const candidate = { sizeInBytes: segment.sizeInBytes, maxTimestampMs };
+        const arrivalMs = arrivalBefore(state.arrivals, segment.endOffset);
+        const candidate = { sizeInBytes: segment.sizeInBytes, maxTimestampMs, arrivalMs };
         const reason = expiryOf(candidate, totalBytes, limits, nowMs ?? 0);
         // The active segment is never deleted because of its size.
         if (reason === null || (reason === 'size' && segment === state.active)) break;

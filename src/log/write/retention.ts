@@ -9,6 +9,8 @@ export interface RetentionCandidate {
   readonly sizeInBytes: number;
   /** The largest timestamp of its records, or the time of the last change if they have none. */
   readonly maxTimestampMs: number;
+  /** See `arrivalBefore`. */
+  readonly arrivalMs?: number;
 }
 
 /** The limit because of which a segment is deleted. */
@@ -25,7 +27,8 @@ export function expiryOf(
   nowMs: number,
 ): Expiry | null {
   const { retentionMs, retentionBytes } = limits;
-  if (retentionMs >= 0 && candidate.maxTimestampMs < nowMs - retentionMs) return 'time';
+  const { maxTimestampMs, arrivalMs = -1 } = candidate;
+  if (retentionMs >= 0 && Math.max(maxTimestampMs, arrivalMs) < nowMs - retentionMs) return 'time';
   if (retentionBytes >= 0 && totalBytes - candidate.sizeInBytes >= retentionBytes) return 'size';
   return null;
 }

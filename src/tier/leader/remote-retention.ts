@@ -1,3 +1,4 @@
+import { type Arrivals, arrivalBefore } from '../../log/arrivals.ts';
 import { expiryOf, type RetentionLimits } from '../../log/write/retention.ts';
 import { bytesOf, indexAt, type Root } from '../format/manifest.ts';
 import type { PartitionObjects } from '../partition-objects.ts';
@@ -7,6 +8,7 @@ export interface LocalPart {
   readonly logStartOffset: number;
   readonly localStartOffset: number;
   readonly sizeInBytes: number;
+  readonly arrivals: Arrivals;
 }
 
 /**
@@ -16,7 +18,7 @@ export interface LocalPart {
 export async function expiredBefore(
   objects: PartitionObjects,
   root: Root,
-  { logStartOffset, localStartOffset, sizeInBytes }: LocalPart,
+  { logStartOffset, localStartOffset, sizeInBytes, arrivals }: LocalPart,
   limits: RetentionLimits,
   nowMs: number,
 ): Promise<number> {
@@ -38,6 +40,7 @@ export async function expiredBefore(
     const candidate = {
       sizeInBytes: endOffset <= localStartOffset ? bytes : 0,
       maxTimestampMs: maxTimestampMs < 0 ? uploadedMs : maxTimestampMs,
+      arrivalMs: arrivalBefore(arrivals, endOffset),
     };
     if (expiryOf(candidate, totalBytes, limits, nowMs) === null) break;
     totalBytes -= candidate.sizeInBytes;

@@ -116,13 +116,13 @@ export class TierLeader {
   checkRetention(nowMs: number | null): void {
     this.#tasks.expire.start(async () => {
       const { log, topicPartition } = this.#partition;
-      const { config, logStartOffset, localStartOffset, sizeInBytes } = log;
+      const { config, logStartOffset, localStartOffset, sizeInBytes, arrivals } = log;
       const { pointer } = this.#manifest;
       const limits = { ...config, retentionMs: nowMs === null ? -1 : config.retentionMs };
       if (pointer === undefined || !config.cleanupPolicy.includes('delete')) return;
       if (limits.retentionMs < 0 && limits.retentionBytes < 0) return;
       const root = await this.#objects.rootOf(pointer);
-      const local = { logStartOffset, localStartOffset, sizeInBytes };
+      const local = { logStartOffset, localStartOffset, sizeInBytes, arrivals };
       const expired = await expiredBefore(this.#objects, root, local, limits, nowMs ?? 0);
       // Meanwhile the retention may have been raised, and a queue may have come to hold records.
       if (!this.isLed || log.config !== config) return;

@@ -222,19 +222,12 @@ test('a restore overwrites nothing, and names what stands in its way', async () 
   expect((await offsetsOf(world, 'g'))[0]).toBe(1);
 });
 
-test('a restore warns of records that retention will delete, and can keep them', async () => {
+test('a finished restore is not repeated with other settings', async () => {
   const world = await backupWorld();
-  await world.run(
-    world.admin.createTopic({ name: 't', partitionCount: 1, configs: { 'retention.ms': '60000' } }),
-  );
+  await world.cluster.addTopic('t');
   await world.send('t', ['a=1']);
   await world.backUp();
-  await world.pass(100_000);
   await world.restore({ topic: 't', as: 'u' });
-  await world.restore({ topic: 't', as: 'v', configs: { 'retention.ms': '-1' } });
-  expect(world.warnings).toEqual([expect.stringMatching(/^topic u .* will delete them/)]);
-  await world.pass(400_000);
-  expect([await world.read('u'), await world.read('v')]).toEqual([[], ['0:a=1']]);
   const again = world.restore({ topic: 't', as: 'u', configs: { 'retention.ms': '-1' } });
   await expect(again).rejects.toMatchObject({ code: 'TOPIC_ALREADY_EXISTS' });
 });

@@ -30,6 +30,8 @@ let world: LogWorld;
 
 const retain = async (nowMs = NEW_MS + 500): Promise<number> => {
   world.topicConfig = { ...world.topicConfig, retentionMs: 1000 };
+  // Those versions noted no arrivals.
+  world.log.arrivals = [];
   await world.run(world.log.applyRetention(nowMs, world.log.flushedOffset));
   return world.log.logStartOffset;
 };

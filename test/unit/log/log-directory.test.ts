@@ -86,7 +86,7 @@ describe('a data directory', () => {
     await world.run(Promise.all([first, second]));
     await world.machine.scheduler.run(() => log.flushedOffset === 1);
     await world.settle(1000);
-    expect(await names()).toEqual(['durable-marks', 'orders-0']);
+    expect(await names()).toEqual(['arrival-times', 'durable-marks', 'orders-0']);
     expect(world.failures).toEqual([]);
   });
 

@@ -84,7 +84,10 @@ test('a log that is deleted on its way leaves nothing, and a stop on the way los
     void directory.rename(topicPartition, orders, HIDDEN);
   await deleted.run(deleted.directory.delete(at(HIDDEN), orders));
   for (const world of [deleted, stopped]) await world.restartCleanly();
-  expect(await deleted.run(deleted.env.files.list(ROOT))).toEqual(['durable-marks']);
+  expect(await deleted.run(deleted.env.files.list(ROOT))).toEqual([
+    'arrival-times',
+    'durable-marks',
+  ]);
   expect(rangeOf(stopped.directory.log(at(HIDDEN)))).toEqual([3, 20, null]);
 });
 

@@ -68,7 +68,7 @@ test('requests share a round, and after a failure they fail at once for a while'
   expect(await read(5)).toBe('NOT_LEADER_OR_FOLLOWER');
   expect(world.controller.asked).toBe(1);
   world.controller.isReached = true;
-  await world.pass(1_000);
+  await world.pass(1_001);
   expect(await read(5)).toBe('OFFSET_OUT_OF_RANGE');
 });
 

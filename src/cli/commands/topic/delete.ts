@@ -7,7 +7,6 @@ import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../../metadata/queues.ts';
 import { printable } from '../../../model/printable.ts';
 import { counted, utcText } from '../../../model/quantities.ts';
 import { deletionImpacts } from '../../../operations/assess-impact.ts';
-import { impactsOfUndeleting } from '../../../operations/impact.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import { addKeyValue, someText } from '../../arguments/option-values.ts';
 import { withClient } from '../../cluster/connection.ts';
@@ -73,15 +72,10 @@ export function addDeletion(noun: Command, context: CommandContext): void {
       'change a setting before retention goes on; repeatable',
       addKeyValue,
     )
-    .option('--yes', 'do not wait after a warning');
+    .option('--yes', 'do not ask');
   addAdminOptions(undelete).action((name, options) =>
     withAdmin(context, options, async (admin, { signal }) => {
       const { as: newName, id: topicId, config: configs = {} } = options;
-      const { env } = context;
-      const deleted = (await admin.listDeletedTopics({ signal })).findLast(isMeant(name, topicId));
-      const isAtRisk = deleted !== undefined && configs['retention.ms'] === undefined;
-      const impacts = isAtRisk ? impactsOfUndeleting(deleted, env.clock.wallMs()) : [];
-      const warned = await warnOfImpact(impacts, options, context);
       const topic = await admin
         .undeleteTopic(name, {
           signal,
@@ -95,7 +89,7 @@ export function addDeletion(noun: Command, context: CommandContext): void {
         });
       const along = topic.snapshots === undefined ? '' : `, with ${topic.snapshots}`;
       return {
-        json: { ...topic, ...warned },
+        json: { ...topic, warnings: topic.warning === undefined ? [] : [topic.warning] },
         text: `undeleted ${name}${topic.name === name ? '' : ` as ${topic.name}`}${along}\n`,
       };
     }),

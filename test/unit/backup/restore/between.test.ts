@@ -198,22 +198,6 @@ test('a table comes back in a cluster, alone, and as it was at a time', async ()
   }
 });
 
-test('the plan warns of retention, though the file also has younger records', async () => {
-  const world = await backupWorld();
-  const configs = { 'retention.ms': '3600000', 'segment.ms': '60000' };
-  await world.run(world.admin.createTopic({ name: 't', partitionCount: 1, configs }));
-  await world.send('t', ['a=1']);
-  await world.pass(3_000_000);
-  const untilMs = await moment(world);
-  await world.send('t', ['b=1']);
-  await world.backUp();
-  await world.pass(700_000);
-  const { plan } = await world.restore({ topic: 't', as: 'u', untilMs });
-  await world.pass(600_000);
-  expect(await world.read('u')).toEqual([]);
-  expect(plan.warnings.join()).toMatch('older than its retention.ms');
-});
-
 /** Writes a key to these partitions at once, and commits later. */
 const lateCommit = (
   { client, env }: BackupWorld,

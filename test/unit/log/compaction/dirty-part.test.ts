@@ -62,10 +62,10 @@ test('a topic that is not compacted has no dirty part', async () => {
 
 test('compaction alone deletes nothing by age or size', async () => {
   set({ retentionMs: 1, retentionBytes: 0 });
-  await world.run(world.log.applyRetention(1e9, offset(4)));
+  await world.run(world.log.applyRetention(1e13, offset(4)));
   expect(world.log.logStartOffset).toBe(0);
   set({ retentionMs: 1, retentionBytes: 0, cleanupPolicy: ['compact', 'delete'] });
-  await world.run(world.log.applyRetention(1e9, offset(4)));
+  await world.run(world.log.applyRetention(1e13, offset(4)));
   expect(world.log.logStartOffset).toBe(4);
 });
 

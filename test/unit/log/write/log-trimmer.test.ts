@@ -84,6 +84,8 @@ describe('retention of a log', () => {
   beforeEach(async () => {
     world = new LogWorld(5);
     await twelveBatches();
+    // As if the records had arrived at their timestamps.
+    world.log.arrivals = [];
   });
 
   const retain = async (limits: object, nowMs: number | null, highWatermark = 24) => {

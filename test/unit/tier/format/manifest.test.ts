@@ -53,6 +53,7 @@ test('a manifest of many pages has what a list has, and retention counts each by
         logStartOffset: start,
         localStartOffset: list.at(-2).baseOffset,
         sizeInBytes: bytesOf(list.slice(-2)),
+        arrivals: [],
       };
       const last = list.slice(0, -2).findLast((_, at) => bytesOf(list.slice(at + 1)) >= 5 * n);
       expect(

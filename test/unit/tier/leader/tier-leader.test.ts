@@ -26,6 +26,13 @@ test('retention by time stops at a young record in the bucket, whatever the age 
   await fill(100, (n) => (n === 40 ? {} : { timestampMs: 1, key: `old-${n}-` }));
   await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': '1h' } }]));
   await pass(SWEPT_MS);
+  // The old records have only just arrived.
+  expect(replica().log).toMatchObject({
+    logStartOffset: 0,
+    localStartOffset: expect.toSatisfy((at) => at > 40),
+  });
+  replica().log.arrivals = [];
+  await pass(SWEPT_MS);
   expect(replica().log.logStartOffset).toSatisfy((start) => start > 20 && start <= 40);
   expect(objectsWith('old-0-')).toEqual([]);
 });

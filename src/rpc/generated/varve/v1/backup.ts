@@ -82,6 +82,12 @@ export interface PartitionEnd {
   readonly compactedTo: number;
   readonly uncheckedBefore: number;
   readonly sizeBytes: number;
+  readonly arrivals: readonly Arrival[];
+}
+
+export interface Arrival {
+  readonly fromOffset: number;
+  readonly timeMs: number;
 }
 
 export interface UnendedTransaction {
@@ -135,6 +141,7 @@ export interface RestoreBatchesRequest {
   readonly batches: Uint8Array;
   readonly unchecked: boolean;
   readonly startOffset: number;
+  readonly arrivals: readonly Arrival[];
 }
 
 export interface RestoreBatchesResponse {

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { varveAtBroker } from '../../at-broker.ts';
 import { Captured } from '../../run-varve.ts';
@@ -54,17 +53,4 @@ test('--purge removes only the topic in use, and tells of an earlier one that is
     stderr: expect.stringContaining('loses all records of its 1 partition'),
   });
   expect(await deleted()).toEqual([]);
-});
-
-test('undelete warns of records that have expired meanwhile, unless it gets another retention', async () => {
-  await topic('create', 'd', '--config', 'retention.ms=1');
-  await topic('delete', 'd');
-  await sleep(5);
-  expect((await topic('undelete', 'd')).stderr).toMatch(/deletes all its records.*retention.ms=-1/);
-  await topic('delete', 'd');
-  await sleep(5);
-  expect(await topic('undelete', 'd', '--config', 'retention.ms=-1')).toMatchObject({
-    code: 0,
-    stderr: '',
-  });
 });

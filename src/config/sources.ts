@@ -1,5 +1,6 @@
 import {
   type AnySettingGroup,
+  editDistance,
   type GivenSetting,
   nearestKey,
   settingKeys,
@@ -33,7 +34,8 @@ export interface CollectedSettings {
  * The variable of a setting is `VARVE_` and the key in upper case, with `_` for `.`:
  * `VARVE_LOG_SEGMENT_BYTES` is `log.segment.bytes`. A variable that fits no key is only a warning,
  * because orchestrators add their own. For example, a Kubernetes service named `varve` puts
- * `VARVE_SERVICE_HOST` into every container.
+ * `VARVE_SERVICE_HOST` into every container. But a misspelled variable of a setting that protects
+ * access or records is refused.
  */
 export async function collectSettings(
   sources: SettingSources,
@@ -76,6 +78,10 @@ const otherVariables: ReadonlySet<string> = new Set([
   'VARVE_USERNAME',
 ]);
 
+/** The settings of access, TLS and retention. A node that runs without one may leak or lose data. */
+const PROTECTING = /^(access|super|sasl|ssl)\.|\.(tls|retention)\.|\.principals$|insecure$/;
+const TYPO_EDITS_MAX = 2;
+
 function addVariables(
   given: Map<string, GivenSetting>,
   variables: Readonly<Record<string, string | undefined>>,
@@ -91,6 +97,10 @@ function addVariables(
       continue;
     }
     const nearest = nearestKey(name, [...keyByVariable.keys()]);
+    const isMeant = (each: string): boolean =>
+      PROTECTING.test(each) && editDistance(name, variableName(each)) <= TYPO_EDITS_MAX;
+    if (keys.some(isMeant))
+      throw new SettingError(name, `is the variable of no setting, did you mean ${nearest}`);
     const hint = nearest === undefined ? '' : `, did you mean ${nearest}`;
     warnings.push(`${name} is the variable of no setting${hint}`);
   }

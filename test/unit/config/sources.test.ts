@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { setting } from '../../../src/config/setting.ts';
 import { collectSettings, variableName } from '../../../src/config/sources.ts';
+import { allSettings } from '../../../src/server/all-settings.ts';
 
 const text = (key: string) => setting.text({ key, default: '', doc: '' });
 const groups = [
@@ -93,4 +94,24 @@ test('hours override milliseconds of an earlier source, not of their own', async
   expect(await retention(inFile, {}, 'log.retention.minutes=7', 'log.retention.hours=1')).toEqual([
     [key, { text: '7m', origin: '--set' }],
   ]);
+});
+
+test.each([
+  ['VARVE_ACCESS_MODES', 'VARVE_ACCESS_MODE'],
+  ['VARVE_LOG_RETENTON_MS', 'VARVE_LOG_RETENTION_MS'],
+  ['VARVE_LOG_RETENTION_HOUR', 'VARVE_LOG_RETENTION_HOURS'],
+  ['VARVE_GRPC_TSL_CERT_FILE', 'VARVE_GRPC_TLS_CERT_FILE'],
+  ['VARVE_SUPERUSERS', 'VARVE_SUPER_USERS'],
+])('%s is refused, as a node without that setting may leak or lose data', async (name, meant) => {
+  const collected = collectSettings({ variables: { [name]: '1' } }, Object.values(allSettings));
+  await expect(collected).rejects.toThrow(
+    `${name}: is the variable of no setting, did you mean ${meant}`,
+  );
+});
+
+test('the variables that Kubernetes adds for services stop no node', async () => {
+  const names = ['PORT', 'SERVICE_HOST', 'PORT_9095_TCP', 'PEER_PORT', 'ACCESS_PORT', 'TLS_PORT'];
+  const variables = Object.fromEntries(names.map((name) => [`VARVE_${name}`, '1']));
+  const { warnings } = await collectSettings({ variables }, Object.values(allSettings));
+  expect(warnings).toHaveLength(names.length);
 });

@@ -18,7 +18,7 @@ export const accessSettings: SettingGroup<AccessConfig> = {
     key: 'access.mode',
     default: 'off',
     values: ACCESS_MODES,
-    doc: 'With enforce, a caller may do only what ACLs allow. With audit, it may do everything, and the audit log tells what would be denied. `varve config set access.mode` overrides it on all nodes.',
+    doc: 'With enforce, a caller may do only what ACLs allow. With audit, it may do everything, and the audit log tells what would be denied. The strictest mode that any node has named holds on all, and only `varve config set access.mode` lowers it.',
   }),
   superUsers: setting.text({
     key: 'super.users',
@@ -49,13 +49,22 @@ export const accessSettings: SettingGroup<AccessConfig> = {
   }),
 };
 
+/** A text that this program cannot read counts as `enforce`, so that it never opens a broker. */
+const modeIn = (text: string): AccessMode =>
+  ACCESS_MODES.find((mode) => mode === text) ?? 'enforce';
+
+export const strictnessOf = (text: string): number => ACCESS_MODES.indexOf(modeIn(text));
+
 /**
- * The cluster's mode if it has one, or else the node's own. A text that it cannot read never opens
- * a broker.
+ * The dynamic mode if there is one. Otherwise the stricter of the node's own, and the one that the
+ * cluster has taken from the settings of its nodes.
  */
-export function modeOf({ brokerConfigs }: MetadataImage, own: AccessMode): AccessMode {
-  const text = brokerConfigs.get(null)?.get(accessSettings.mode.key);
-  return text === undefined ? own : (ACCESS_MODES.find((mode) => mode === text) ?? 'enforce');
+export function modeOf(image: MetadataImage, own: AccessMode): AccessMode {
+  const { key } = accessSettings.mode;
+  const dynamic = image.brokerConfigs.get(null)?.get(key);
+  if (dynamic !== undefined) return modeIn(dynamic);
+  const taken = modeIn(image.topicDefaults.get(key) ?? own);
+  return strictnessOf(taken) > strictnessOf(own) ? taken : own;
 }
 
 /**

@@ -21,6 +21,7 @@ import type { LoginConfig } from '../login/login-config.ts';
 import { Logins } from '../login/logins.ts';
 import { activeStandby, GROUPS_TOPIC, topicByName } from '../metadata/image.ts';
 import type { BrokerEpoch, NodeId } from '../model/ids.ts';
+import type { Problem } from '../model/problems.ts';
 import type { StateBudget } from '../model/state-budget.ts';
 import type { LogEndRequest } from '../replication/log-ends.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
@@ -105,6 +106,8 @@ export interface BrokerDeps extends Pick<TierDeps, 'tierConfig' | 'remoteStore'>
   readonly pauseStats: PauseStats;
   /** The peers with which TLS fails, each with the reason. */
   readonly failedHandshakes?: () => ReadonlyMap<NodeId, string>;
+  /** What is wrong with this node's settings, in view of the cluster's. */
+  readonly settingProblems?: () => Iterable<Problem>;
   /** What automatic repair does or cannot do. Empty unless this node is the active controller. */
   repairFindings(): Promise<readonly Finding[]>;
   /** All settings of the node, for clients that ask for them. */

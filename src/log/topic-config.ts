@@ -361,15 +361,6 @@ export const topicLogDefaultSettings: SettingGroup<TopicDefaults> = {
   }),
 };
 
-/** The defaults that all nodes must share, by topic key. They decide when a record is safe. */
-export const clusterDefaults = (defaults: TopicLogConfig): ReadonlyMap<string, string> =>
-  new Map(
-    (['minInsyncReplicas', 'durability', 'uncleanLeaderElection'] as const).map((name) => [
-      topicLogSettings[name].key,
-      `${defaults[name]}`,
-    ]),
-  );
-
 /**
  * The configuration of a topic: its own settings, and the broker's defaults for the rest. Unknown
  * keys are ignored.

@@ -174,7 +174,7 @@ export interface TopicConfigRecord {
   readonly value: string | null;
 }
 
-/** Sets a default for all topics. It replaces the default in the nodes' own settings. */
+/** Sets a default for all topics, or `access.mode`. It replaces the nodes' own settings. */
 export interface TopicDefaultRecord {
   readonly type: 'topic-default';
   readonly key: string;

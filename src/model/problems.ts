@@ -12,6 +12,7 @@ const kindsOfSoundNodes = {
   'voters-too-few': 'warning',
   'voter-list-outdated': 'warning',
   'broker-empty': 'warning',
+  'settings-differ': 'warning',
   'not-checked': 'warning',
 } as const;
 

@@ -71,7 +71,7 @@ const KEEP_ALL: Partial<TopicLogConfig> = {
 
 /**
  * The configuration of a topic. Its own settings count first, then the dynamic defaults, then those
- * of the controller, then this node's own.
+ * that the cluster has taken from the settings of its nodes, then this node's own.
  */
 export function logConfigOf(
   image: MetadataImage,

@@ -29,6 +29,7 @@ import type { Logger } from '../telemetry/logger.ts';
 import type { Metrics } from '../telemetry/metrics.ts';
 import { tierSettings } from '../tier/tier-config.ts';
 import { allSettings } from './all-settings.ts';
+import { ClusterSettings } from './cluster-settings.ts';
 import { HealthMetric } from './health-metric.ts';
 import { chargeConnections } from './listeners/connection-memory.ts';
 import type { ServingNode } from './listeners/console-client.ts';
@@ -105,6 +106,7 @@ export class Server {
   readonly #incarnationId: string;
   readonly #stopping = new AbortController();
   readonly #pauses: PauseWatch;
+  readonly #clusterSettings: ClusterSettings;
   #data: DataDirectory | undefined;
   #broker: Broker | undefined;
   /** Why the node is not ready; empty when it is. */
@@ -123,6 +125,7 @@ export class Server {
   constructor(config: ServerConfig, settings: GivenSettings, deps: ServerDeps) {
     this.#config = config;
     this.#deps = deps;
+    this.#clusterSettings = new ClusterSettings(config.nodeId, settings);
     this.#incarnationId = randomId(deps.env.random);
     const { sessionTimeoutMs } = parseSettings(controllerSettings, settings);
     this.#pauses = new PauseWatch(sessionTimeoutMs, deps.env);
@@ -306,6 +309,7 @@ export class Server {
     const { replica } = metadata;
     registerQuorumMetrics(metrics, replica, this.#data.quorum.storage);
     await metadata.enter(() => this.#broker, this.#pauses);
+    await this.#clusterSettings.offer(metadata);
     await access.applyFirst(metadata);
     access.warnOfSlips(replica.image);
     await this.#awaitRoomForReplicas(metadata, stateBudget.heap.limitBytes);
@@ -343,6 +347,7 @@ export class Server {
         metadata: replica,
         events: metadata.events,
         failedHandshakes: () => this.#peers?.failedHandshakes ?? new Map(),
+        settingProblems: () => this.#clusterSettings.problems(replica.image),
         repairFindings: () => metadata.repairFindings(),
         logs,
         stateBudget,
@@ -472,12 +477,11 @@ export class Server {
       );
     }
     const config = parseSettings(controllerSettings, settings);
-    const topicDefaults = parseSettings(topicLogDefaultSettings, settings);
     this.#metadata = new MetadataNode(
       this.#data!,
       {
         config: { ...config, access: parseSettings(accessSettings, settings) },
-        topicDefaults,
+        named: this.#clusterSettings.named,
       },
       env,
       logger,

@@ -66,8 +66,8 @@ const described = ({ declared, value }: SettingValue): string =>
   declared.describe(declared.parse(value));
 
 /**
- * The settings that should be equal on all nodes, by key. If retention differed, for example, the
- * current leader would decide how long records are kept.
+ * The settings that nodes tell each other, by key. They should be equal on all. An upgrade takes
+ * the cluster's topic defaults and mode from them.
  */
 export function sharedSettings(given: GivenSettings): ReadonlyMap<string, string> {
   const { electionTimeoutMs, heartbeatIntervalMs } = quorumSettings;

@@ -3,6 +3,7 @@ import {
   alterableSettings,
   metadataOnlySettings,
 } from '../../controller/settings/alter-broker-configs.ts';
+import { takenValue } from '../../controller/settings/node-files.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { type ConfigEntry, type ConfigSynonym, configTypeOf, shownValue } from './config-entry.ts';
@@ -10,7 +11,7 @@ import { type ConfigEntry, type ConfigSynonym, configTypeOf, shownValue } from '
 /** All settings of a broker, sorted by key. */
 export const describeBrokerConfigs = (
   settings: readonly SettingValue[],
-  { brokerConfigs }: MetadataImage,
+  image: MetadataImage,
   nodeId: NodeId,
 ): ConfigEntry<string | null>[] =>
   [
@@ -24,9 +25,9 @@ export const describeBrokerConfigs = (
     .map((setting) => {
       const { key } = setting.declared;
       return describe(
-        setting,
-        brokerConfigs.get(null)?.get(key),
-        brokerConfigs.get(nodeId)?.get(key),
+        { ...setting, value: takenValue(image, key) ?? setting.value },
+        image.brokerConfigs.get(null)?.get(key),
+        image.brokerConfigs.get(nodeId)?.get(key),
       );
     });
 

@@ -2,9 +2,10 @@ import { PeriodicTask } from '../../env/periodic-task.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
 import type { Log } from '../../log/log.ts';
 import type { LogDirectory } from '../../log/log-directory.ts';
-import { type TopicLogConfig, topicLogConfig } from '../../log/topic-config.ts';
+import type { TopicLogConfig } from '../../log/topic-config.ts';
 import { partitionName } from '../../model/ids.ts';
 import { storesByName } from '../../queue/origin.ts';
+import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -105,7 +106,7 @@ export class ErasureSchedule {
   #periodMs(): number {
     const { replicas, topicDefaults } = this.#deps;
     return [...storesByName(replicas.image).values()].flat().reduce((ms, { configs }) => {
-      const config = topicLogConfig(topicDefaults, configs, () => {});
+      const { config } = logConfigOf(replicas.image, configs, topicDefaults);
       return Math.min(ms, (config.maxCompactionLagMs + config.minCompactionLagMs) / 2);
     }, LONGEST_PERIOD_MS);
   }

@@ -94,6 +94,7 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
       const problems = [
         ...ownProblems(context, isVisible),
         ...memoryProblems(context, mayName),
+        ...(context.settingProblems?.() ?? []),
         ...found.flatMap((finding) => shownFinding(finding, isVisible)),
       ];
       return { problems, waiting };

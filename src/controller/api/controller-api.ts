@@ -10,6 +10,8 @@ import type {
   ChangeShareGroupResponse,
   NoteSettledLettersRequest,
   NoteSettledLettersResponse,
+  OfferSettingsRequest,
+  OfferSettingsResponse,
 } from '../../rpc/generated/varve/internal/v1/controller.ts';
 import type {
   ChangeTiersRequest,
@@ -55,6 +57,7 @@ import { alterBrokerConfigs } from '../settings/alter-broker-configs.ts';
 import { alterGroupConfigs } from '../settings/alter-group-configs.ts';
 import type { ConfigChanges } from '../settings/config-changes.ts';
 import { type UpgradedCluster, upgradeCluster } from '../settings/feature-levels.ts';
+import { takeControllerFile, takeNodeFile } from '../settings/node-files.ts';
 import {
   alterTopicConfigs,
   type ChangedTopic,
@@ -197,6 +200,7 @@ export interface ControllerApi extends QuorumApi {
     request: ApplyAccessFileRequest,
     caller: Caller,
   ): Promise<ApplyAccessFileResponse>;
+  offerSettings(request: OfferSettingsRequest, caller: Caller): Promise<OfferSettingsResponse>;
   /** Returns a position. An image that has reached it has all that was committed before. */
   currentPosition(signal?: AbortSignal): Promise<number>;
 }
@@ -392,7 +396,7 @@ export const operations: {
     isRepeatable: always,
     isReadBack: true,
     run: ({ controller }, validateOnly = false, level) =>
-      controller.plan(validateOnly, (plan) => upgradeCluster(plan, level)),
+      controller.plan(validateOnly, (plan) => upgradeCluster(plan, level, controller.files)),
   },
   replaceBroker: {
     isRepeatable: always,
@@ -533,6 +537,20 @@ export const operations: {
     waitsForController: true,
     run: ({ controller }, request) =>
       controller.plan(false, (plan) => ({ isApplied: applyAccessFile(plan, request) })),
+  },
+  offerSettings: {
+    isRepeatable: always,
+    waitsForController: true,
+    run: ({ controller }, { nodeId, settings }) =>
+      controller.plan(
+        false,
+        (plan) => {
+          takeControllerFile(plan, controller.files?.own ?? new Map());
+          takeNodeFile(plan, new Map(settings.map(({ key, value = '' }) => [key, value])));
+          return {};
+        },
+        `node ${nodeId} was started with this setting`,
+      ),
   },
   currentPosition: {
     isRepeatable: always,

@@ -11,6 +11,7 @@ import {
 import type { NodeId } from '../../model/ids.ts';
 import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
 import type { ChangePlan } from '../change-plan.ts';
+import { type NodeFiles, ownsSettings, takeFilesAtUpgrade } from './node-files.ts';
 
 /** The level that the cluster should use for a feature. */
 export interface FeatureUpdate {
@@ -79,10 +80,17 @@ export interface UpgradedCluster {
  *
  * @throws ApiError INVALID_UPDATE_VERSION while a broker is registered that does not know it
  */
-export function upgradeCluster(plan: ChangePlan, level: number = NEWEST_LEVEL): UpgradedCluster {
+export function upgradeCluster(
+  plan: ChangePlan,
+  level: number = NEWEST_LEVEL,
+  files?: NodeFiles,
+): UpgradedCluster {
+  const before = plan.image;
   const previousVersion = plan.image.features.get(METADATA_VERSION) ?? 0;
   const [updated] = updateFeatures(plan, [{ name: METADATA_VERSION, level }]);
   if (updated?.error !== undefined) throw new ApiError(updated.error.error, updated.error.detail);
+  if (files !== undefined && !ownsSettings(before) && ownsSettings(plan.image))
+    takeFilesAtUpgrade(plan, files);
   return { previousVersion, metadataVersion: level };
 }
 

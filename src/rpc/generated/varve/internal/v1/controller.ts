@@ -361,6 +361,14 @@ export interface NoteSettledLettersRequest_Start {
 export interface NoteSettledLettersResponse {
 }
 
+export interface OfferSettingsRequest {
+  readonly nodeId: number;
+  readonly settings: readonly ConfigText[];
+}
+
+export interface OfferSettingsResponse {
+}
+
 export interface ApplyAccessFileRequest {
   readonly revision: number;
   readonly users: readonly UserChange[];
@@ -382,6 +390,7 @@ export interface ControllerService {
   noteSettledLetters(request: NoteSettledLettersRequest): Promise<NoteSettledLettersResponse>;
   changeTiers(request: ChangeTiersRequest): Promise<ChangeTiersResponse>;
   applyAccessFile(request: ApplyAccessFileRequest): Promise<ApplyAccessFileResponse>;
+  offerSettings(request: OfferSettingsRequest): Promise<OfferSettingsResponse>;
   registerBroker(request: RegisterBrokerRequest): Promise<RegisterBrokerResponse>;
   heartbeat(request: HeartbeatRequest): Promise<HeartbeatResponse>;
   changeIsr(request: ChangeIsrRequest): Promise<ChangeIsrResponse>;

@@ -1,0 +1,113 @@
+import { expect, test } from 'vitest';
+import { nodeCaller } from '../../../src/model/caller.ts';
+import { atLevel } from '../../support/older-level.ts';
+import { ServerCluster } from '../../support/server-cluster.ts';
+
+type Settings = Record<string, string>;
+const FOR_EVER = { 'log.retention.ms': '-1' };
+const ENFORCE = { 'access.mode': 'enforce' };
+const DAY = '86400000';
+
+/** Node 1 is the only voter, and so the controller. The cluster has the topic `ledger`. */
+async function started(first: Settings, ...others: Settings[]) {
+  const cluster = new ServerCluster(1, [1]);
+  const at = (id: number) =>
+    cluster
+      .node(id)
+      .server!.broker!.api.as({ ...nodeCaller, signal: new AbortController().signal });
+  const start = async (id: number, settings: Settings = {}): Promise<void> => {
+    if (cluster.nodes.get(id)?.server !== undefined) await cluster.stop(id);
+    await cluster.run(cluster.start(id, settings));
+    await cluster.pass(1_000);
+  };
+  await start(1, first);
+  await cluster.run(
+    at(1).createTopics(
+      [{ name: 'ledger', partitionCount: 1, replicationFactor: 1, configs: {} }],
+      false,
+    ),
+  );
+  for (const [index, settings] of others.entries()) await start(index + 2, settings);
+  const each = <T>(read: (id: number) => T): T[] => [...cluster.nodes.keys()].map(read);
+  return {
+    cluster,
+    at,
+    start,
+    ofTopic: (key: string) =>
+      each((id) => at(id).describeTopicConfigs('ledger', undefined, [key])![0]!.value),
+    modes: () => each((id) => at(id).describeCaller().mode),
+    problems: async (id: number) => (await cluster.run(at(id).listBrokerProblems())).problems,
+    async alter(set: Settings, ...unset: string[]): Promise<void> {
+      const changed = await cluster.run(
+        at(1).alterBrokerConfigs([{ name: '', set, unset }], false),
+      );
+      expect(changed).toEqual([{ name: '' }]);
+      await cluster.pass(1_000);
+    },
+  };
+}
+
+test('a node that omits the defaults and the mode takes those of the cluster', async () => {
+  const world = await started({ ...FOR_EVER, ...ENFORCE, 'message.max.bytes': '5000' }, {});
+  await world.start(1);
+  expect(world.ofTopic('retention.ms')).toEqual(['-1', '-1']);
+  expect(world.ofTopic('max.message.bytes')).toEqual(['5000', '5000']);
+  expect(world.modes()).toEqual(['enforce', 'enforce']);
+  const described = world.at(2).describeBrokerConfigs();
+  expect(described.find(({ name }) => name === 'log.retention.ms')!.value).toBe('-1');
+  expect(await world.problems(2)).toEqual([]);
+});
+
+test('a file raises the retention and the mode, never lowers them, and health names it', async () => {
+  const { start, ofTopic, modes, problems } = await started({}, { 'log.retention.ms': '1d' });
+  expect(ofTopic('retention.ms')).toEqual(['604800000', '604800000']);
+  await start(2, { ...FOR_EVER, ...ENFORCE });
+  await start(1, { 'log.retention.ms': '1d', 'access.mode': 'off' });
+  expect(ofTopic('retention.ms')).toEqual(['-1', '-1']);
+  expect(modes()).toEqual(['enforce', 'enforce']);
+  const [found] = await problems(1);
+  expect(found).toMatchObject({ kind: 'settings-differ', nodeIds: [1] });
+  expect(found!.cause).toMatch(/log\.retention\.ms is .* access\.mode is off there and enforce in/);
+});
+
+test('the first file of a new cluster may name a short retention', async () => {
+  const { ofTopic } = await started({ 'log.retention.ms': '1d' }, {});
+  expect(ofTopic('retention.ms')).toEqual([DAY, DAY]);
+});
+
+test('other defaults follow the controller', async () => {
+  const { start, ofTopic, problems } = await started({}, { 'log.roll.ms': '1d' });
+  expect(ofTopic('segment.ms')).toEqual(['604800000', '604800000']);
+  expect(await problems(2)).toMatchObject([{ kind: 'settings-differ' }]);
+  await start(1, { 'log.roll.ms': '1d' });
+  expect(ofTopic('segment.ms')).toEqual([DAY, DAY]);
+  expect(await problems(2)).toEqual([]);
+});
+
+test('a dynamic value wins over all files, and unsetting the mode does not lower it', async () => {
+  const { start, alter, ofTopic, modes } = await started({}, {});
+  await alter(ENFORCE);
+  await alter({}, 'access.mode');
+  expect(modes()).toEqual(['enforce', 'enforce']);
+  await alter({ 'access.mode': 'audit', 'log.retention.ms': '30d' });
+  await start(2, { ...FOR_EVER, ...ENFORCE });
+  expect(modes()).toEqual(['audit', 'audit']);
+  expect(ofTopic('retention.ms')).toEqual(['2592000000', '2592000000']);
+});
+
+test.each<[string, Settings, Settings, string, string]>([
+  ['of another node', {}, { ...FOR_EVER, ...ENFORCE }, '-1', 'enforce'],
+  ['of the controller', { ...FOR_EVER, ...ENFORCE }, {}, '-1', 'enforce'],
+  ['that is built in', { 'log.retention.ms': '1d' }, {}, '604800000', 'off'],
+  ['that all share', { 'log.retention.ms': '1d' }, { 'log.retention.ms': '1d' }, DAY, 'off'],
+])('the upgrade keeps the longest retention and the mode %s', async (_, one, two, kept, mode) => {
+  const { cluster, at, start, ofTopic, modes } = await atLevel(8, () => started(one, two));
+  await start(1, one);
+  await start(2, two);
+  expect(cluster.node(1).server!.image.topicDefaults.size).toBe(3);
+  await cluster.run(at(2).upgradeCluster({ validateOnly: false }));
+  await start(1);
+  await start(2);
+  expect(ofTopic('retention.ms')).toEqual([kept, kept]);
+  expect(modes()).toEqual([mode, mode]);
+});

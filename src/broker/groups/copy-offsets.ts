@@ -1,7 +1,6 @@
 import { type Continuation, continuationOf, unfinishedText } from '../../group/copied-offsets.ts';
 import { groupIds, offsetsOf } from '../../group/group-state.ts';
-import { claimKey, findOffset, isPending } from '../../group/offset-keys.ts';
-import { commitOffsets, subscriptionsOf } from '../../group/offset-rules.ts';
+import { subscriptionsOf } from '../../group/offset-rules.ts';
 import {
   liveTopic,
   type MetadataImage,
@@ -10,8 +9,9 @@ import {
 } from '../../metadata/image.ts';
 import { type CopyLink, linkOf } from '../../metadata/store-copies.ts';
 import { COPY_SOURCE } from '../../model/cutover.ts';
-import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { onceEvery } from '../../telemetry/once-every.ts';
+import { storeFirstOffsets } from './first-offsets.ts';
 import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
 
 const BETWEEN_WARNINGS_MS = 10_000;
@@ -122,30 +122,10 @@ export class CopyOffsets {
 
   /** If this write is lost, the next coordinator derives the same offsets. */
   #store(groupId: string, topic: string, offsets: readonly number[]): void {
-    const { latest } = this.#runtime;
-    const image = this.#deps.image();
-    const isOfKafka = [...offsetsOf(latest, groupId).values()].some((one) => one.isOfKafka);
-    const records = offsets.flatMap((offset, index) => {
-      const partition = { topic, partition: index };
-      const place = [latest, groupId, image, partition] as const;
-      const claim = claimKey(...place);
-      if (claim === null || findOffset(...place) || isPending(...place)) return [];
-      const first = {
-        partition,
-        offset,
-        leaderEpoch: -1,
-        metadata: '',
-        ...(isOfKafka && { isOfKafka }),
-      };
-      return [
-        ...claim,
-        ...commitOffsets(groupId, [first], image, 0, this.#deps.clock.wallMs()).records,
-      ];
-    });
-    try {
-      if (records.length > 0) this.#runtime.append(records);
-    } catch (error) {
-      if (!(error instanceof ApiError)) throw error;
-    }
+    const firsts = offsets.map((offset, partition) => ({
+      partition: { topic, partition },
+      offset,
+    }));
+    storeFirstOffsets(this.#runtime, this.#deps, groupId, firsts);
   }
 }

@@ -84,6 +84,8 @@ export class GroupMember {
    */
   #heldBack: readonly AssignedPartition[] = [];
   #unwatchOffsets: () => void = () => {};
+  /** The group had no members when this one joined, and it has not been told its partitions yet. */
+  #isFirst = false;
   #isLookDue = false;
   #isClosed = false;
 
@@ -199,6 +201,7 @@ export class GroupMember {
     { joining, isLook = false }: { joining?: Membership; isLook?: boolean } = {},
   ): Promise<MemberNews> {
     const { groupId, memberId } = this.#membership;
+    if (joining !== undefined) this.#isFirst = !this.#shard.hasMembers(groupId);
     const known = joining === undefined ? this.#shard.modern.epochOf(groupId, memberId) : undefined;
     const request = this.#request(owned, known ?? this.#memberEpoch, joining);
     const told = await this.#shard.heartbeatModern(request, { isLook });
@@ -243,7 +246,14 @@ export class GroupMember {
         if (this.#hasReleased()) this.#lookSoon();
       });
     }
-    return told.map((each) => (each.committedOffset < 0 ? this.#placed(each, inCopy) : each));
+    const placed = told.map((each) =>
+      each.committedOffset < 0 ? this.#placed(each, inCopy) : each,
+    );
+    if (!this.#isFirst || placed.length === 0) return placed;
+    this.#isFirst = false;
+    const lacking = placed.filter(({ committedOffset }) => committedOffset < 0);
+    const added = new Set(offsets.beginAdded(this.groupId, lacking));
+    return placed.map((each) => (added.has(each) ? { ...each, committedOffset: 0 } : each));
   }
 
   #mustWait(partition: AssignedPartition, inCopy: CopyLookup): boolean {

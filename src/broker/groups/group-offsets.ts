@@ -36,6 +36,7 @@ import type { ProducerEpoch } from '../../transaction/transaction-state.ts';
 import type { ClassicMembers } from './classic-members.ts';
 import { isClosed, isReserved, TAKES_NO_OFFSETS, unsettledPartitions } from './closed-topics.ts';
 import { CopyOffsets } from './copy-offsets.ts';
+import { storeFirstOffsets } from './first-offsets.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
 import { OffsetExpiry } from './offset-expiry.ts';
@@ -287,6 +288,29 @@ export class GroupOffsets {
   /** Counts the offsets of deleted topics, too. */
   hasAny(groupId: string): boolean {
     return offsetsOf(this.#runtime.committed, groupId).size > 0;
+  }
+
+  /**
+   * Call it when the first member joins. Varve's members store an offset in each partition that they
+   * get, so the group lacks one only where a partition was added while it had no members. There it
+   * has to read from offset 0, also if retention has deleted that.
+   *
+   * @returns the partitions that now begin at 0
+   */
+  beginAdded<Partition extends TopicPartition>(
+    groupId: string,
+    lacking: readonly Partition[],
+  ): Partition[] {
+    const added = lacking.filter(({ topic }) => {
+      const first = this.committedOffset(groupId, { topic, partition: 0 });
+      return first !== undefined && !first.isOfKafka;
+    });
+    const firsts = added.map(({ topic, partition }) => ({
+      partition: { topic, partition },
+      offset: 0,
+    }));
+    if (added.length > 0) storeFirstOffsets(this.#runtime, this.#deps, groupId, firsts);
+    return added;
   }
 
   committedOffset(groupId: string, partition: TopicPartition): PartitionOffset | undefined {

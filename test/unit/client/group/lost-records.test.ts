@@ -42,7 +42,31 @@ test('a group that retention has passed fails, and names only the passed partiti
   expect(await offsets()).toEqual([1, 2, 0]);
 });
 
-test('so does a pipeline', async () => {
+test('so does a group whose records were in a partition that was added while it was away', async () => {
+  const { cluster, reset, send, expire, stop } = await behind();
+  await reset(3);
+  await cluster.growTopic('t', 2);
+  await send([3, 4], () => ({ partition: 1 }));
+  await expire();
+  for (const _ of ['first start', 'restart'])
+    expect((await stop()).message).toMatch(/offsets 0 to 1 of t-1 .* --topic t:1 --to earliest/);
+});
+
+test('the members of a new group begin at what retention has left', async () => {
+  const { send, expire, join, pass, warnings } = await behind(3);
+  await send([3, 4], (value) => ({ partition: value - 2 }));
+  await expire();
+  await send([0, 1, 2], (partition) => ({ partition }));
+  const reads = [];
+  for (const delayMs of [0, 1, 3]) {
+    await pass(delayMs);
+    reads.push(valuesOf(join({ group: 'new' })));
+  }
+  await pass(5_000);
+  expect([reads.flat().sort(), warnings()]).toEqual([[0, 1, 2], []]);
+});
+
+test('a pipeline that retention has passed fails, too', async () => {
   const { client, expire, failure } = await behind();
   await expire();
   const running = client.startPipeline({ group: 'g', topics: ['t'] }, () => {});

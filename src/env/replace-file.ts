@@ -4,14 +4,17 @@ import type { FileSystem } from './ports.ts';
  * Replaces a small file. After a crash it has either its old or its new content, never a mixture:
  * the new content is written to another file, fsynced and renamed. The rename is durable only after
  * `syncDirectory` of the folder; one call can do that for many files.
+ *
+ * @param suffix of that other file; writers that run side by side each need their own
  */
 export async function swapFile(
   files: FileSystem,
   directory: string,
   name: string,
   content: Uint8Array,
+  suffix = '.tmp',
 ): Promise<void> {
-  const temporary = `${directory}/${name}.tmp`;
+  const temporary = `${directory}/${name}${suffix}`;
   const file = await files.open(temporary, 'create');
   try {
     await file.truncate(0);

@@ -1,6 +1,7 @@
 import { constants } from 'node:buffer';
 import * as nodePath from 'node:path';
 import { nextTurn } from '../../env/abortable.ts';
+import { NodeRandom } from '../../env/node-random.ts';
 import { NodeStores } from '../../env/node-stores.ts';
 import { NodeTimers } from '../../env/node-timers.ts';
 import {
@@ -9,7 +10,8 @@ import {
   type KeyValueStore,
   type KeyValueStores,
 } from '../../env/ports.ts';
-import { replaceFile } from '../../env/replace-file.ts';
+import { randomId } from '../../env/random-id.ts';
+import { swapFile } from '../../env/replace-file.ts';
 import { systemFiles } from '../../env/system-files.ts';
 import type { CheckpointStore, SavedState } from '../api/projection.ts';
 import { VarveError } from '../errors.ts';
@@ -67,6 +69,10 @@ export function fileStore<State>(
 ): CheckpointStore<State> {
   const full = paths.resolve(path);
   const folder = paths.dirname(full);
+  const name = paths.basename(full);
+  // Two instances of a service may save at the same moment.
+  const suffix = `.${randomId(new NodeRandom())}.tmp`;
+  let isTidy = false;
   return {
     async load() {
       try {
@@ -78,8 +84,28 @@ export function fileStore<State>(
         throw new VarveError('INVALID_ARGUMENT', `there is no folder ${folder}; make it first`);
       }
     },
-    save: async (saved) => replaceFile(files, folder, paths.basename(full), await encode(saved)),
+    async save(saved) {
+      await swapFile(files, folder, name, await encode(saved), suffix);
+      await files.syncDirectory(folder);
+      // Another instance may remove the same files, and a folder need not be readable.
+      if (!isTidy) await removeLeftOvers(files, folder, name).catch(() => {});
+      isTidy = true;
+    },
   };
+}
+
+/** No save takes so long. */
+const LEFT_OVER_MS = 3_600_000;
+
+/** Removes what instances have left that were killed during a save. */
+async function removeLeftOvers(files: FileSystem, folder: string, name: string): Promise<void> {
+  const timeOf = async (file: string): Promise<number> =>
+    (await files.stat(`${folder}/${file}`))?.modifiedMs ?? Number.NaN;
+  const beforeMs = (await timeOf(name)) - LEFT_OVER_MS;
+  for (const file of await files.list(folder)) {
+    const isOfSave = file.startsWith(name) && /^\.[\w-]{22}\.tmp$/.test(file.slice(name.length));
+    if (isOfSave && (await timeOf(file)) < beforeMs) await files.removeFile(`${folder}/${file}`);
+  }
 }
 
 const KEY: Uint8Array = Buffer.from('state');

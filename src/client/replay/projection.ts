@@ -19,7 +19,7 @@ import { closeWith, milliseconds, onlyKnown } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import { Milestones } from './milestones.ts';
 import { RecordWaits } from './record-waits.ts';
-import { MissedTombstones, type Replay } from './replay.ts';
+import { checkpointsOf, MissedTombstones, type Replay } from './replay.ts';
 import { awaitEnd } from './slow-close.ts';
 import { takePath } from './store-paths.ts';
 import { faithfulCopy, WholeState } from './whole-state.ts';
@@ -108,6 +108,8 @@ export class Projection<State> implements api.Projection<State> {
   #isStopped = false;
   /** Records were applied since the last save. */
   #hasChanged = false;
+  /** The checkpoint that the store has of this state, as JSON. */
+  #savedAt: string | undefined;
   /** A record or an append is being applied: the checkpoint includes it, and the state does not. */
   #isApplying = false;
   /** The record of the `apply` that is running. */
@@ -274,9 +276,10 @@ export class Projection<State> implements api.Projection<State> {
   }
 
   async #run(): Promise<void> {
-    const { initial, store, version } = this.#options;
+    const { initial, store } = this.#options;
     const loaded = await runCommitting(() => store?.load());
-    const saved = loaded?.checkpoint?.version === version ? loaded : undefined;
+    const saved = loaded && this.#canResume(loaded.checkpoint) ? loaded : undefined;
+    this.#savedAt = saved && JSON.stringify(saved.checkpoint);
     if (saved !== undefined) this.#state = saved.state as State;
     if (store !== undefined && !this.#closing.hasBegun) this.#saveLater();
     let unused = saved && { state: initial };
@@ -289,6 +292,7 @@ export class Projection<State> implements api.Projection<State> {
         const start = err instanceof MissedTombstones ? (this.#fresh() ?? unused) : undefined;
         if (start === undefined) throw err;
         unused = undefined;
+        this.#savedAt = undefined;
         this.#deps.logger.warn({ err }, 'the projection rebuilds its state');
         await this.#saving?.catch(() => {});
         if (this.#milestones.isCaughtUp) this.#former ??= { state: this.#state };
@@ -296,6 +300,18 @@ export class Projection<State> implements api.Projection<State> {
         this.#whole.dropCopy();
       }
     }
+  }
+
+  /**
+   * After a rollback the state may include a topic that is no longer read. One that shares no topic
+   * with this projection belongs to another, and the replay refuses it.
+   */
+  #canResume(checkpoint: Checkpoint | undefined): boolean {
+    if (checkpoint?.version !== this.#options.version) return false;
+    const areRead = (checkpoint ? checkpointsOf(checkpoint) : []).map(({ topic }) =>
+      this.#deps.topics.includes(topic),
+    );
+    return !(areRead.includes(true) && areRead.includes(false));
   }
 
   #fresh(): { readonly state: State } | undefined {
@@ -415,16 +431,29 @@ export class Projection<State> implements api.Projection<State> {
 
   async #save(): Promise<void> {
     const { store } = this.#options;
-    if (store === undefined || !this.#hasChanged) return;
+    if (store === undefined || !(this.#hasChanged || this.#hasMoved())) return;
     this.#saving ??= this.#saveTo(store).finally(() => {
       this.#saving = undefined;
     });
     await this.#saving;
   }
 
+  /** It has passed only markers or aborted records. Retention must not find it before them. */
+  #hasMoved(): boolean {
+    const isSound = this.#failure === undefined && this.#replay?.isLive === true;
+    return (
+      isSound && this.#savedAt !== undefined && this.#savedAt !== JSON.stringify(this.#checkpoint())
+    );
+  }
+
+  #checkpoint(): Checkpoint {
+    return withVersion(this.#replay!.checkpoint(), this.#options);
+  }
+
   async #saveTo(store: Pick<CheckpointStore<State>, 'save'>): Promise<void> {
-    const checkpoint = withVersion(this.#replay!.checkpoint(), this.#options);
+    const checkpoint = this.#checkpoint();
     await runCommitting(() => store.save({ checkpoint, state: this.#state }));
+    this.#savedAt = JSON.stringify(checkpoint);
     this.#hasChanged = false;
   }
 

@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, win32 } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -84,6 +84,18 @@ test('an instance of a class is refused, and the saved state stays', async () =>
   const saving = store.save({ ...saved(2), state: [new Account()] });
   await expect(saving).rejects.toThrow('state[0] is of class Account');
   expect(await store.load()).toEqual(saved(1));
+});
+
+test('instances may save to one file at once, and remove what a killed one has left', async () => {
+  const own = mkdtempSync(join(folder, 'instances-'));
+  const [old, recent] = ['a', 'b'].map((id) => `state.${id.repeat(22)}.tmp`);
+  for (const name of [old, recent]) writeFileSync(join(own, name), '');
+  utimesSync(join(own, old), 0, 0);
+  const stores = [1, 2, 3].map(() => fileCheckpoints(join(own, 'state')));
+  const states = stores.map((_, at) => saved('x'.repeat(10 ** at)));
+  await Promise.all(stores.map((store, at) => store.save(states[at])));
+  expect(states).toContainEqual(await stores[0].load());
+  expect(readdirSync(own).sort()).toEqual(['state', recent]);
 });
 
 test('on Windows a path has backslashes, and no folder is synced', async () => {

@@ -327,6 +327,40 @@ test('a first start tells of retention, and a rebuild after it keeps what was sa
   expect([saves.at(-1).state, db.rows.length]).toEqual([3, 3]);
 });
 
+test('a rollback rebuilds a state that has one topic more, and never that of another projection', async () => {
+  const { client, cluster, send, run, failure } = await groupWorld(1, NO_RETENTION);
+  for (const name of ['u', 'v']) await cluster.addTopic(name);
+  await send([1, 2]);
+  await cluster.fill('u', 0, 3);
+  const saves = [];
+  const store = { load: async () => saves.at(-1), save: async (next) => void saves.push(next) };
+  const start = (topics) => client.projection(topics, { store, initial: 0, apply: (n) => n + 1 });
+  for (const each of [['t'], ['t', 'u'], ['t']].values().map(start))
+    await run(each.caughtUp.then(() => each.close()));
+  expect(saves.map(({ state }) => state)).toEqual([2, 5, 2]);
+  expect((await failure(start(['v']).caughtUp)).message).toContain('belongs to topic t');
+});
+
+test('a projection saves that it has passed an aborted transaction', async () => {
+  const { client, cluster, send, run, pass } = await groupWorld(1, NO_RETENTION);
+  await send([1]);
+  const saves = [];
+  const store = { load: async () => saves.at(-1), save: async (next) => void saves.push(next) };
+  const start = () => client.projection('t', { store, initial: 0, apply: (n) => n + 1 });
+  const first = start();
+  await pass(15_000);
+  const aborted = client.producer({ transactionalId: 'x' }).transaction(async (tx) => {
+    await tx.send({ topic: 't', value: 'x' });
+    throw new Error('no');
+  });
+  await expect(run(aborted)).rejects.toThrow('no');
+  await pass(60_000);
+  await run(first.close());
+  expect(saves.at(-1).checkpoint.offsets).toEqual([3]);
+  await cluster.deleteRecords('t', 0, 3);
+  await run(start().caughtUp);
+});
+
 test('two projections do not share their `initial`', async () => {
   const { client, send, run, failure } = await groupWorld();
   await send([1, 2, 3]);

@@ -52,13 +52,31 @@ export function lostInJson(value: unknown, depth = 0): Loss | undefined {
     }
     return undefined;
   }
-  if (!isPlain(value) && !(hasFields(value) && Object.keys(value).length > 0)) return lossOf(value);
+  if (!isPlain(value) && !hasOnlyPublicFields(value)) return lossOf(value);
   for (const name in value) {
     const field = value[name];
     const lost = field === undefined ? undefined : lostInJson(field, depth + 1);
     if (lost !== undefined && Object.hasOwn(value, name)) return within(stepTo(name), lost);
   }
   return undefined;
+}
+
+const hasOnlyPublicFields = (instance: object): instance is Record<string, unknown> =>
+  hasFields(instance) &&
+  Object.keys(instance).length > 0 &&
+  !setsPrivateFields(instance.constructor);
+
+const checkedClasses = new WeakMap<object, boolean>();
+
+/** Only the source text of a class shows its private fields. */
+function setsPrivateFields(type: unknown): boolean {
+  if (typeof type !== 'function') return false;
+  if (!checkedClasses.has(type))
+    checkedClasses.set(
+      type,
+      /\bthis\.#[\w$]+ ?=(?!=)/.test(`${type}`) || setsPrivateFields(Object.getPrototypeOf(type)),
+    );
+  return checkedClasses.get(type)!;
 }
 
 const lossOf = (value: unknown): Loss => ({ place: '', kind: kindOf(value) });

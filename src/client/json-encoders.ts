@@ -34,14 +34,21 @@ function tryJson(value: unknown, what: string): Attempt {
 }
 
 /**
- * By default it stores the schema's output. If that does not read back, as with most transforms, it
- * stores the input, unless the schema has dropped or filled in a part of it.
+ * `inherited` is for a schema that was given for reading, and that a pipeline also writes with. It
+ * checks the results, but they keep the fields that it does not know.
+ */
+export type Store = JsonOptions['store'] | 'inherited';
+
+/**
+ * By default it stores the schema's output. If that does not read back, it stores the input of a
+ * schema that only parses, such as one that makes a BigInt of a string. The input of any other
+ * transform may be a secret that it hashes, or a value that it has transformed before.
  *
  * A key is stored as it was given, as its bytes decide its partition and its history.
  */
 export function schemaEncoder(
   schema: StandardSchemaProps,
-  store: JsonOptions['store'] | undefined,
+  store: Store | undefined,
   what: string,
 ): TextEncoder {
   const validate = (value: unknown): StandardSchemaResult<unknown> => {
@@ -74,8 +81,7 @@ export function schemaEncoder(
     }
     const [change] = store === 'input' ? [] : differences(output, read.value);
     // A Date that the schema passes on comes back as its string, as it does without a schema.
-    if (change === undefined || (store === undefined && isSameJson(output, read.value)))
-      return text;
+    if (change === undefined || (store !== 'output' && isSameJson(output, read.value))) return text;
     return {
       message: `${readsAs(what, change)}; the schema must read what is stored back unchanged`,
     };
@@ -99,20 +105,28 @@ export function schemaEncoder(
     // The usual case: a reader's schema gets exactly what this one has just left as it was.
     if (isSamePlainJson(value, output)) return JSON.stringify(value);
     if (store === 'input') return orThrow(readable(value, output));
-    const ofOutput = what === 'key' ? undefined : readable(output, output);
+    const isGivenKept = what === 'key' || (store === 'inherited' && dropsFields(value, output));
+    const ofOutput = isGivenKept ? undefined : readable(output, output);
     if (typeof ofOutput === 'string') return ofOutput;
-    const unstored = differences(value, output).find(isDroppedOrFilledIn);
-    if (unstored === undefined) return orThrow(readable(value, output));
-    const obstacle = ofOutput?.message ?? 'a key is stored as it is given';
+    const obstacle = differences(value, output).find((change) => !isHarmless(change));
+    if (obstacle === undefined) return orThrow(readable(value, output));
+    const why = ofOutput?.message ?? `this ${what} is stored as it is given`;
     throw failure(
-      `the schema ${changeOf(unstored)} ${what}${unstored.place}, but its output cannot be stored (${obstacle}); give what the schema keeps, or choose with \`json(schema, { store })\``,
+      `the schema ${changeOf(obstacle)} ${what}${obstacle.place}, but its output cannot be stored (${why}); give what the schema keeps, or choose with \`json(schema, { store })\``,
     );
   };
+
+  /** Whether the input may be stored, although each reader's schema changes it so. */
+  function isHarmless({ was, is }: Difference): boolean {
+    if (is === undefined) return store === 'inherited' && what !== 'key';
+    // Any default counts: one from the clock looks constant while a value is checked.
+    if (was === undefined || was === null || hidesFields(was, is)) return false;
+    return what === 'key' || kindOf(was) !== kindOf(is);
+  }
 }
 
-/** Any default counts: one from the clock looks constant while a value is checked. */
-const isDroppedOrFilledIn = ({ was, is }: Difference): boolean =>
-  is === undefined || was === undefined || was === null || hidesFields(was, is);
+export const dropsFields = (input: unknown, output: unknown): boolean =>
+  !isSamePlainJson(input, output) && differences(input, output).some(({ is }) => is === undefined);
 
 /** If the schema replaces a whole object or list, nobody can tell which of its fields it keeps. */
 const hidesFields = (was: unknown, is: unknown): boolean =>

@@ -7,7 +7,7 @@ import type {
 import type { StandardSchemaV1 } from './api/standard-schema.ts';
 import { argumentError, VarveError } from './errors.ts';
 import { handled, isPromise } from './is-promise.ts';
-import { failure, jsonText, schemaEncoder, wrongType } from './json-encoders.ts';
+import { dropsFields, failure, jsonText, schemaEncoder, wrongType } from './json-encoders.ts';
 import { halfSurrogate, oneOf, onlyKnown } from './options.ts';
 import { describeIssues } from './standard-schema.ts';
 
@@ -35,6 +35,22 @@ export function json(schema?: StandardSchemaV1, options?: JsonOptions): Serializ
   const store = oneOf('option `store` of `json`', options?.store as string, ['output', 'input']);
   return Object.assign({ '~standard': standard }, { [STORE]: store });
 }
+
+/** The serialization of a pipeline's input, for its output. */
+export const inherited = (serialization: Serialization): Serialization =>
+  isSchema(serialization) && Object(serialization)[STORE] === undefined
+    ? Object.assign({ '~standard': serialization['~standard'] }, { [STORE]: 'inherited' })
+    : serialization;
+
+const isSchema = (serialization: Serialization): serialization is StandardSchemaV1 =>
+  '~standard' in Object(serialization) && !isSerializer(serialization as object);
+
+/** Whether a schema has left out a field of stored JSON when it made `decoded` of it. */
+export const hasDropped = (
+  serialization: Serialization,
+  bytes: Uint8Array,
+  decoded: unknown,
+): boolean => isSchema(serialization) && dropsFields(decodeJson(bytes), decoded);
 
 export type Encoder = (value: unknown) => Uint8Array | Promise<Uint8Array>;
 export type Decoder = (bytes: Uint8Array) => unknown;

@@ -13,7 +13,8 @@ export interface SnapshotOptions {
   /** A snapshot is saved after this many events of a key. */
   readonly every: number;
   /**
-   * Raise it when a function or variable that `apply` uses changes; 0 by default. Snapshots of
+   * Raise it when a function or variable that `apply` uses changes, or what the store's `value`
+   * makes of stored events; 0 by default. Snapshots of
    * another number, another text of `apply` or another `initial` are ignored.
    */
   readonly schema?: number | undefined;

@@ -114,6 +114,7 @@ export class EntityStates<State, Event> {
     partition: number,
   ): Promise<Known<State>> {
     const events = (await this.#topic.codec.valuesOf(records, partition)) as Event[];
+    this.#snapshots?.noteEvents(records, events);
     // Another load may have applied some of them meanwhile.
     const cached = this.#cache.get(key.name);
     const isAhead = cached !== undefined && offsetOf(cached) > offsetOf(known);

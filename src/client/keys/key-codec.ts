@@ -10,6 +10,7 @@ import {
   type Decoder,
   type Encoder,
   encoderOf,
+  hasDropped,
   promisedBytes,
   retriableDecoderOf,
   serializationError,
@@ -46,6 +47,7 @@ export class KeyCodec {
   /** For views, which retry. */
   readonly retriable: { readonly key: Decoder; readonly value: Decoder };
   readonly #topic: string;
+  readonly #serialization: Serialization;
   readonly #decodeKey: Decoder;
   readonly #encodeKey: Encoder;
   readonly #encodeValue: Encoder;
@@ -58,6 +60,7 @@ export class KeyCodec {
   constructor(topic: string, options: CodecOptions, watched: (decode: Decoder) => Decoder) {
     const { key = 'string', value = 'bytes' } = options;
     this.#topic = topic;
+    this.#serialization = value;
     this.#isConverted = value === 'bytes' || '~standard' in Object(value);
     this.#eventHeaders = checkedEventHeaders(options.eventHeaders);
     this.#encodeKey = encoderOf(key, 'key');
@@ -144,6 +147,11 @@ export class KeyCodec {
     } catch (cause) {
       return fail(cause);
     }
+  }
+
+  /** Whether the schema has left out a field when it made `decoded` of a record. */
+  hasDropped({ value }: Pick<KeyRecord, 'value'>, decoded: unknown): boolean {
+    return value !== undefined && hasDropped(this.#serialization, value, decoded);
   }
 
   unreadable(failure: unknown, partition: number, offset: number): VarveError {

@@ -2,6 +2,7 @@ import { inspect } from 'node:util';
 import { murmur2 } from '../../codec/murmur2.ts';
 import { EMPTY_SNAPSHOT, snapshotTableOf } from '../../model/snapshot-table.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
+import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { SnapshotOptions } from '../api/entity.ts';
 import { argumentError, errorOfMessage, VarveError } from '../errors.ts';
@@ -44,6 +45,10 @@ export class Snapshots {
   readonly #hash: number;
   /** Another entity of this client may have other states, and the same name, schema and hash. */
   readonly #isAmbiguous: boolean;
+  /** The application says by `schema` which versions of it have the same states. */
+  readonly #isNumbered: boolean;
+  /** A newer version of the application may need a field that the states of this one lack. */
+  #lacksFields = false;
   readonly #events: KeyedTopic;
   readonly #table: KeyedTopic;
   /** The codes of the failures that the application was warned of. */
@@ -58,6 +63,7 @@ export class Snapshots {
     this.every = wholeNumber('snapshots.every', options.every, { min: 1 });
     this.#name = options.name === undefined ? '' : checkedName(options.name);
     this.#schema = wholeNumber('snapshots.schema', options.schema ?? 0, { min: 0 });
+    this.#isNumbered = options.schema !== undefined;
     this.#hash =
       murmur2(
         Buffer.from(`${apply}\n${savedText(initial) ?? inspect(initial, { depth: null })}`),
@@ -99,9 +105,21 @@ export class Snapshots {
     }
   }
 
+  /** Call it for the stored events that go into a state. */
+  noteEvents(records: readonly KeyRecord[], events: readonly unknown[]): void {
+    if (this.#isNumbered || this.#lacksFields) return;
+    const { codec, client, name } = this.#events;
+    this.#lacksFields = records.some((record, at) => codec.hasDropped(record, events[at]));
+    if (this.#lacksFields)
+      client.warnOnce(
+        'an entity saves no snapshots, as the schema of its store drops fields of stored events; use a loose object, or give `snapshots.schema` and raise it with each change of that schema',
+        name,
+      );
+  }
+
   /** Takes the state as it is now, and stores it in the background. */
   save(ofEvents: Key, topicId: string, { state, version }: Snapshot): void {
-    if (this.#isAmbiguous) return;
+    if (this.#isAmbiguous || this.#lacksFields) return;
     this.#table.client.save(async (signal) => {
       try {
         const head = { name: this.#name, schema: this.#schema, version, hash: this.#hash };

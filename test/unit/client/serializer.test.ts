@@ -107,6 +107,10 @@ test('a schema that changes its input in place is applied once', () => {
   };
   const schema = v.pipe(v.any(), v.transform(toCents));
   const order = { items: [{ price: 2 }] };
-  const read = decoderOf(schema, 'value')(encoderOf(schema, 'value')(order));
+  expect(() => encoderOf(schema, 'value')(order)).toThrow('replaces value.items[].price');
+  const read = decoderOf(
+    schema,
+    'value',
+  )(encoderOf(serializer.json(schema, { store: 'input' }), 'value')(order));
   expect([order, read]).toEqual([{ items: [{ price: 2 }] }, { items: [{ price: 200 }] }]);
 });

@@ -1,4 +1,4 @@
-import { randomUUID } from 'node:crypto';
+import { hash, randomUUID } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { z } from 'zod';
 import { headerText, json } from '../../../../src/client/main.ts';
@@ -41,14 +41,64 @@ test('a default is stored and a dropped field is not, unless the input is asked 
   expect(await values(store.read('k'))).toEqual([{ cents: 5, receipt: expect.any(String) }, given]);
 });
 
-test('the input of a transform is stored, unless the schema drops or fills in a part of it', () => {
-  const cents = z.number().transform((euros) => euros * 100);
+test('the input of a parser is stored, unless the schema drops or fills in a part of it', () => {
+  const cents = z.string().transform(BigInt);
   const stored = (schema, value) => Buffer.from(encoderOf(schema, 'value')(value)).toString();
-  expect(stored(z.object({ cents }), { cents: 5 })).toBe('{"cents":5}');
-  expect(() => stored(z.object({ cents }), { cents: 5, card: '4242' })).toThrow('drops value.card');
-  expect(() => stored(Payment.extend({ cents }), { cents: 5 })).toThrow('fills in value.receipt');
+  expect(stored(z.object({ cents }), { cents: '5' })).toBe('{"cents":"5"}');
+  expect(() => stored(z.object({ cents }), { cents: '5', card: '4242' })).toThrow(
+    'drops value.card',
+  );
+  expect(() => stored(Payment.extend({ cents }), { cents: '5' })).toThrow('fills in value.receipt');
   const amount = z.object({ cents }).transform((payment) => payment.cents);
-  expect(() => stored(amount, { cents: 5, card: '4242' })).toThrow('replaces value');
+  expect(() => stored(amount, { cents: '5', card: '4242' })).toThrow('replaces value');
+});
+
+test('a secret that the schema hashes is not stored, nor an amount that it has converted', () => {
+  const write = (field, given) => () => encoderOf(z.object({ field }), 'value')({ field: given });
+  const hashed = z
+    .string()
+    .max(8)
+    .transform((text) => hash('sha256', text));
+  expect(write(hashed, 'secret')).toThrow('replaces value.field');
+  expect(
+    write(
+      z.number().transform((euros) => euros * 100),
+      1250,
+    ),
+  ).toThrow('replaces value.field');
+});
+
+test('a pipeline checks its results with the schema of its input, and drops no field', async () => {
+  const { client, cluster, run, pass } = await keysWorld();
+  for (const name of ['in', 'out']) await cluster.addTopic(name);
+  const value = z.object({ net: z.number().min(0) });
+  await run(
+    client.producer({ value }).sendBatch([4, 1].map((net) => ({ topic: 'in', value: { net } }))),
+  );
+  const { done } = client.startPipeline(
+    { group: 'g', topics: ['in'], value, concurrency: 1 },
+    (record, out) => out.send({ topic: 'out', value: { net: record.value.net - 2, gross: 5 } }),
+  );
+  await expect(run(done)).rejects.toThrow('the schema refuses the value');
+  await pass(1_000);
+  expect(await cluster.values('out')).toEqual(['{"net":2,"gross":5}']);
+});
+
+test('an instance with a private field is refused, also beside public ones', () => {
+  class Money {
+    #cents;
+    currency = 'EUR';
+    constructor(cents) {
+      this.#cents = cents;
+    }
+    isZero = () => this.#cents === 0;
+  }
+  class Price extends Money {
+    isZero = undefined;
+  }
+  expect(() => encoderOf('json', 'value')({ price: new Price(5) })).toThrow(
+    'value.price is a Price',
+  );
 });
 
 test('no schema changes the bytes of a key by default', () => {

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { z } from 'zod';
 import { snapshotHead } from '../../../../src/model/snapshot-table.ts';
 import { anotherClient } from '../../../support/client-world.ts';
 import { keysWorld } from './keys-world.ts';
@@ -36,6 +37,27 @@ async function loadAll(world) {
 
 const stored = async ({ client, run }) =>
   (await run(client.table('e.snapshots', { value: 'string' }).get('k'))).value;
+
+test('an older version saves no snapshot that lacks the fields of a newer one', async () => {
+  const world = await keysWorld();
+  await world.run(world.client.admin().createEventStore('p', { snapshots: true }));
+  const older = z.object({ name: z.string().optional() });
+  const newer = older.extend({ blocked: z.boolean().optional() });
+  const stateAfter = async (value, events) => {
+    const client = await anotherClient(world);
+    const entity = client.eventStore('p', { value }).entity({
+      initial: {},
+      apply: (state, event) => ({ ...state, ...event }),
+      snapshots: { every: 2 },
+    });
+    const { state } = await world.run(entity.handle('k', () => events));
+    await world.run(client.close());
+    return state;
+  };
+  await stateAfter(newer, [{ blocked: true }]);
+  await stateAfter(older, [{ name: 'Ann' }, { name: 'Anna' }]);
+  expect(await stateAfter(newer, [])).toEqual({ blocked: true, name: 'Anna' });
+});
 
 test('entities with names keep their own snapshots, also when they save at once', async () => {
   const world = await keysWorld();

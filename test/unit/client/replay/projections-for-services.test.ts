@@ -94,7 +94,7 @@ test('another version rebuilds the state, and the same one continues', async () 
 });
 
 test('a projection of several topics continues in each, and reads an added one from its start', async () => {
-  const { client, store: events, run, failure } = await keysWorld(2);
+  const { client, store: events, run } = await keysWorld(2);
   const table = client.table('t', { value: 'json' });
   const store = memoryStore();
   for (const [n, topics, state] of [
@@ -109,7 +109,8 @@ test('a projection of several topics continues in each, and reads an added one f
     await run(projection.close());
   }
   const fewer = client.projection('e', { ...listing(), store });
-  expect((await failure(fewer.caughtUp)).message).toContain('belongs to topic t');
+  await run(fewer.caughtUp);
+  expect(fewer.state.toSorted()).toEqual(['e1', 'e2', 'e3']);
 });
 
 test('a database has the records when caughtUp and reached resolve', async () => {

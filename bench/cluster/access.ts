@@ -142,6 +142,7 @@ async function throughput(site: Site): Promise<void> {
       `${name}, enforce to off: throughput ${meanOf(rates)} (aim: 0.97); the nodes' CPU for a record ${meanOf(cpus)}`,
     );
   }
+  await root.admin().alterBrokerConfigs({ set: { 'access.mode': 'enforce' } });
 }
 
 /** From the call that revokes until the readers at all three brokers have been told. */

@@ -1,5 +1,6 @@
 import { SettingError, type SettingGroup, setting } from '../config/setting.ts';
 import type { MetadataImage } from '../metadata/image.ts';
+import type { Advice } from '../model/problems.ts';
 
 export const ACCESS_MODES = ['off', 'audit', 'enforce'] as const;
 export type AccessMode = (typeof ACCESS_MODES)[number];
@@ -18,7 +19,7 @@ export const accessSettings: SettingGroup<AccessConfig> = {
     key: 'access.mode',
     default: 'off',
     values: ACCESS_MODES,
-    doc: 'With enforce, a caller may do only what ACLs allow. With audit, it may do everything, and the audit log tells what would be denied. The strictest mode that any node has named holds on all, and only `varve config set access.mode` lowers it.',
+    doc: 'With enforce, a caller may do only what ACLs allow. With audit, it may do everything, and the audit log tells what would be denied. A new cluster with an access.file enforces by default. The strictest mode that any node has named holds on all, and only `varve config set access.mode` lowers it.',
   }),
   superUsers: setting.text({
     key: 'super.users',
@@ -79,4 +80,20 @@ export function principalsIn(key: string, text: string): ReadonlySet<string> {
   if (wrong === undefined) return new Set(principals);
   const right = 'give principals such as User:admin, with semicolons between';
   throw new SettingError(key, `${JSON.stringify(wrong)} is not one principal; ${right}`);
+}
+
+/** Whether anybody has chosen the mode, as far as the metadata tell. */
+export function isModeNamed({ brokerConfigs, topicDefaults }: MetadataImage): boolean {
+  const { key } = accessSettings.mode;
+  return topicDefaults.has(key) || brokerConfigs.get(null)?.has(key) === true;
+}
+
+/** What is wrong if a cluster looks protected, and is open only because nobody has named a mode. */
+export function unnamedModeAdvice(image: MetadataImage, hasTokens: boolean): Advice | undefined {
+  const hasAcls = image.access.aclCount > 0;
+  if (isModeNamed(image) || !(hasAcls || hasTokens)) return undefined;
+  return {
+    cause: `the cluster has ${hasAcls ? 'ACLs' : 'OIDC logins'} and no access.mode, so everybody who gets in may do everything`,
+    nextStep: 'run "varve config set access.mode=enforce", or name audit or off',
+  };
 }

@@ -13,6 +13,7 @@ const kindsOfSoundNodes = {
   'voter-list-outdated': 'warning',
   'broker-empty': 'warning',
   'settings-differ': 'warning',
+  'access-mode-missing': 'error',
   'not-checked': 'warning',
 } as const;
 

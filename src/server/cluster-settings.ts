@@ -1,4 +1,6 @@
-import type { GivenSettings } from '../config/parse-settings.ts';
+import { accessSettings, isModeNamed, unnamedModeAdvice } from '../access/access-config.ts';
+import { type GivenSettings, parseSettings } from '../config/parse-settings.ts';
+import { SettingError } from '../config/setting.ts';
 import {
   differencesOf,
   type FileValues,
@@ -6,33 +8,63 @@ import {
   ownsSettings,
   takenValue,
 } from '../controller/settings/node-files.ts';
+import { loginSettings } from '../login/login-config.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import { nodeCaller } from '../model/caller.ts';
 import { type Problem, problem } from '../model/problems.ts';
 import type { MetadataNode } from './metadata-node.ts';
 
+const { key: MODE } = accessSettings.mode;
+const NEEDED_FOR_TOKENS =
+  'a new cluster with OIDC logins must name it: enforce, or audit or off if everybody with a token may do everything';
+
 /** This node's part in the settings that belong to the cluster: topic defaults and the mode. */
 export class ClusterSettings {
-  readonly named: FileValues;
+  readonly own: FileValues;
+  readonly hasTokens: boolean;
+  readonly #hasAccessFile: boolean;
   readonly #nodeId: number;
 
   constructor(nodeId: number, settings: GivenSettings) {
     this.#nodeId = nodeId;
-    this.named = fileValuesOf(settings);
+    this.own = fileValuesOf(settings);
+    const { jwksUrl, issuersFile } = parseSettings(loginSettings, settings);
+    this.hasTokens = jwksUrl !== '' || issuersFile !== '';
+    this.#hasAccessFile = parseSettings(accessSettings, settings).file !== '';
   }
 
-  /** Offers this node's values to the cluster. The node opens no log and serves nobody before. */
-  async offer({ controller, replica, closing: signal }: MetadataNode): Promise<void> {
+  /**
+   * Offers this node's values to the cluster. The node opens no log and serves nobody before.
+   *
+   * @throws SettingError
+   */
+  async offer(metadata: MetadataNode, whyNotEnforce: string | undefined): Promise<void> {
+    const { controller, replica, closing: signal } = metadata;
     const { image } = replica;
-    const settings = [...this.named].map(([key, value]) => ({ key, value }));
-    const isTaken = settings.every(({ key, value }) => takenValue(image, key) === value);
-    if (isTaken || !ownsSettings(image)) return;
+    if (!ownsSettings(image)) return;
+    const offered = new Map(this.own);
+    // Only a new cluster has no clients that a default could lock out.
+    if (image.brokers.size === 0 && !offered.has(MODE) && !isModeNamed(image)) {
+      if (this.#hasAccessFile) {
+        if (whyNotEnforce !== undefined) throw new SettingError(MODE, whyNotEnforce);
+        offered.set(MODE, 'enforce');
+      } else if (this.hasTokens) throw new SettingError(MODE, NEEDED_FOR_TOKENS);
+    }
+    const settings = [...offered].map(([key, value]) => ({ key, value }));
+    if (settings.every(({ key, value }) => takenValue(image, key) === value)) return;
     await controller.offerSettings({ nodeId: this.#nodeId, settings }, { ...nodeCaller, signal });
     await replica.reached(await controller.currentPosition(signal), signal);
   }
 
   *problems(image: MetadataImage): Iterable<Problem> {
-    const differences = differencesOf(image, this.named);
+    const unnamed = this.own.has(MODE) ? undefined : unnamedModeAdvice(image, this.hasTokens);
+    if (unnamed !== undefined)
+      yield problem('access-mode-missing', {
+        ...unnamed,
+        cause: `${unnamed.cause} at node ${this.#nodeId}`,
+        nodeIds: [this.#nodeId],
+      });
+    const differences = differencesOf(image, this.own);
     if (differences.length > 0)
       yield problem('settings-differ', {
         cause: `the cluster does not follow the settings of node ${this.#nodeId}: ${differences.join(', ')}`,

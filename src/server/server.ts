@@ -309,7 +309,7 @@ export class Server {
     const { replica } = metadata;
     registerQuorumMetrics(metrics, replica, this.#data.quorum.storage);
     await metadata.enter(() => this.#broker, this.#pauses);
-    await this.#clusterSettings.offer(metadata);
+    await this.#clusterSettings.offer(metadata, this.#peers?.gate.whyNotEnforce);
     await access.applyFirst(metadata);
     access.warnOfSlips(replica.image);
     await this.#awaitRoomForReplicas(metadata, stateBudget.heap.limitBytes);
@@ -481,7 +481,7 @@ export class Server {
       this.#data!,
       {
         config: { ...config, access: parseSettings(accessSettings, settings) },
-        named: this.#clusterSettings.named,
+        file: this.#clusterSettings,
       },
       env,
       logger,

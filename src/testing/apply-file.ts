@@ -22,9 +22,11 @@ export async function applyFile(
     throw argumentError('`apply` must be the path or URL of a YAML file');
   const file = await readDeclarations(`${path}`, createReadStream(path));
   const topics = file.topics.map((topic) => scaledDown(topic, capacity));
+  // A test that enforces no rights can use a file with ACLs.
+  const acls = (await admin.describeCaller()).mode === 'off' ? undefined : file.acls;
   const { steps, run } = await prepare(
     { admin, nowMs: nodeEnv().clock.wallMs() },
-    { ...file, topics },
+    { ...file, topics, acls },
     false,
   );
   for (const step of steps) await run(step);

@@ -72,7 +72,11 @@ export async function checkFeatures(client: Client, level: number): Promise<void
 
 /** Upgrades a cluster, which must be at the level to which its first start raises old data. */
 export async function finishUpgrade(client: Client): Promise<void> {
-  deepStrictEqual(await client.admin().upgradeCluster(), {
+  const admin = client.admin();
+  // ACLs that nothing enforces need an explicit mode.
+  if ((await admin.describeCaller()).mode === 'off' && (await admin.listAcls()).length > 0)
+    await admin.alterBrokerConfigs({ set: { 'access.mode': 'off' } });
+  deepStrictEqual(await admin.upgradeCluster(), {
     previousVersion: LOWEST_LEVEL,
     metadataVersion: NEWEST_LEVEL,
   });

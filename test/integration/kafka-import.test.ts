@@ -271,6 +271,8 @@ test('the printed ACLs give Varve the same rights, with prefixes and denials', a
     { user: 'User:CN=billing,O=Shop', operation: 'All', cluster: true, transactionalId: '*' },
   ];
   const world = await importWorld({});
+  for (const each of [world.kafka, world.client])
+    await each.admin().alterBrokerConfigs({ set: { 'access.mode': 'audit' } });
   await world.kafka.admin().grant(grants);
   const { stdout } = await command(['kafka', 'acls', '--bootstrap-server', world.proxy.address]);
   writeFileSync(`${folder.path}/acls.yaml`, stdout);
@@ -289,6 +291,8 @@ test('the commands of the manual move two topics, and its program brings later r
   const send = (client, value) =>
     client.producer().send({ topic: 'orders', partition: 1, key: 'k', value, headers: { a: 'b' } });
   await send(world.kafka, 'before');
+  for (const each of [world.kafka, world.client])
+    await each.admin().alterBrokerConfigs({ set: { 'access.mode': 'audit' } });
   await world.kafka.admin().grant({ user: 'alice', consumer: 'orders' });
   writeFileSync(`${folder.path}/client.properties`, `bootstrap.servers=${world.proxy.address}`);
   const env = { ...process.env, VARVE_BROKERS: world.target.address };

@@ -40,7 +40,13 @@ test("the manual's file lets service accounts and staff in", async () => {
     .replace(/(?<=endpoint.url: ).+/g, () => urls.shift()!)
     .replace(/(?<=file: ).+\//g, '');
   const setting = `sasl.oauthbearer.issuers.file=${write('issuers.yaml', file)}`;
-  await using broker = new BrokerProcess(join(folder.path, 'data'), '--set', setting);
+  await using broker = new BrokerProcess(
+    join(folder.path, 'data'),
+    '--set',
+    setting,
+    '--set',
+    'access.mode=off',
+  );
   await broker.start();
 
   for (const [issuer, name, subject] of [

@@ -166,13 +166,15 @@ async function deploy(admin, { file, prune, stopAfter, isAltered }) {
   expect((await apply(admin, await print(admin, file.prefixes), true)).steps).toEqual([]);
 }
 
+const AUDITED = { settings: { 'access.mode': 'audit' } };
+
 test('an interrupted apply converges, prunes only its own, and prints back', async () => {
   await fc.assert(
     fc.asyncProperty(deploys, async (all) => {
-      const { run, client } = await clientWorld();
+      const { run, client } = await clientWorld(AUDITED);
       for (const each of all) await run(deploy(client.admin(), each));
       const printed = await run(print(client.admin()));
-      const empty = await clientWorld();
+      const empty = await clientWorld(AUDITED);
       await empty.run(apply(empty.client.admin(), printed));
       expect((await empty.run(apply(empty.client.admin(), printed))).steps).toEqual([]);
       expect((await empty.run(inventory(empty.client.admin()))).sort()).toEqual(

@@ -79,7 +79,9 @@ export async function useEveryFeature(client: Client): Promise<void> {
   const names = ['orders', 'invoices', 'mail', 'reminders', 'deleted'];
   await admin.createTopics(names.map((name) => ({ name, partitionCount: 1 })));
   await admin.createUser(ANN.username, ANN.password);
+  await admin.alterBrokerConfigs({ set: { 'access.mode': 'audit' } });
   await admin.grant({ user: 'ann', consumer: 'orders' });
+  await admin.alterBrokerConfigs({ set: { 'access.mode': 'off' } });
 
   await admin.createEventStore('wallets', { snapshots: true });
   for (const key of ['erased', 'ann']) {

@@ -61,8 +61,8 @@ export function addAcl(program: Command, context: CommandContext): void {
       );
       for (const doubt of new Set(acls.map(doubtAbout)))
         if (doubt !== undefined) context.errors.tell(`warning: ${printable(doubt)}\n`);
-      if (mode !== 'enforce')
-        context.errors.tell(`access.mode is ${mode}, so no ACL is enforced yet\n`);
+      if (mode === 'audit')
+        context.errors.tell('access.mode is audit, so no ACL is enforced yet\n');
       // The names of certificates and tokens have = or :, and no list of them exists.
       const isPlain = !/[=:*]|^ANONYMOUS$/.test(user);
       if (isPlain && !(await admin.listUsers(call)).some(({ name }) => name === user))

@@ -20,7 +20,7 @@ import type {
 import type { BackupService } from '../../rpc/generated/varve/v1/backup.ts';
 import type { Method } from '../../rpc/method.ts';
 import { applyAccessFile } from '../access/access-file.ts';
-import { createAcls, deleteAcls } from '../access/acls.ts';
+import { createRequestedAcls, deleteAcls } from '../access/acls.ts';
 import { alterQuotas } from '../access/quotas.ts';
 import { alterUsers } from '../access/users.ts';
 import { allocateProducerIds } from '../brokers/allocate-producer-ids.ts';
@@ -476,7 +476,9 @@ export const operations: {
     isRepeatable: never,
     isReadBack: true,
     run: ({ controller }, { acls }) =>
-      controller.plan(false, (plan) => ({ results: createAcls(plan, acls) })),
+      controller.plan(false, (plan, { config }) => ({
+        results: createRequestedAcls(plan, acls, config.access?.mode),
+      })),
   },
   deleteAcls: {
     isRepeatable: never,

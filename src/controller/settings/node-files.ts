@@ -1,4 +1,4 @@
-import { accessSettings, strictnessOf } from '../../access/access-config.ts';
+import { accessSettings, strictnessOf, unnamedModeAdvice } from '../../access/access-config.ts';
 import { type GivenSettings, parseSettings } from '../../config/parse-settings.ts';
 import { readSetting, type Setting } from '../../config/setting.ts';
 import {
@@ -10,7 +10,7 @@ import { type MetadataImage, metadataLevel } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { CLUSTER_SETTINGS_LEVEL } from '../../model/features.ts';
 import type { NodeId } from '../../model/ids.ts';
-import { nodesText } from '../../model/problems.ts';
+import { adviceText, nodesText } from '../../model/problems.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import { keepTopicDefaults } from '../topics/topic-defaults.ts';
 
@@ -25,6 +25,8 @@ export interface NodeFiles {
   readonly nodeId: NodeId;
   /** What this node's file names. */
   readonly own: FileValues;
+  /** Whether this node takes OIDC tokens. */
+  readonly hasTokens: boolean;
   /** The values with which the peers that it has heard from run, also the built-in ones. */
   ofPeers(): ReadonlyMap<NodeId, FileValues>;
 }
@@ -139,7 +141,8 @@ function take(
  * Takes the values with which the nodes have run, in the entry that raises the level. A stopped
  * node brings its file when it starts.
  *
- * @throws ApiError INVALID_UPDATE_VERSION while the values of a broker in service are not known
+ * @throws ApiError INVALID_UPDATE_VERSION while the values of a broker in service are not known,
+ * or a mode has to be named
  */
 export function takeFilesAtUpgrade(plan: ChangePlan, files: NodeFiles): void {
   const { brokers, topicDefaults } = plan.image;
@@ -158,6 +161,8 @@ export function takeFilesAtUpgrade(plan: ChangePlan, files: NodeFiles): void {
     if (named === undefined || rankOf === undefined) return named;
     return safest([own ?? builtIn, ...ofPeers], rankOf);
   });
+  const unnamed = unnamedModeAdvice(plan.image, files.hasTokens);
+  if (unnamed !== undefined) throw new ApiError(Errors.INVALID_UPDATE_VERSION, adviceText(unnamed));
 }
 
 const safest = (values: readonly string[], rankOf: (text: string) => number): string =>

@@ -341,7 +341,7 @@ export const alertSuite: Suite<Scene> = {
       await expectAlerts(scene, ['VarveLoginsFailing', 'VarveAuditLogIncomplete'], (minute) =>
         Promise.all([
           rejects(connectClient({ brokers, auth: { username: 'ann', password: 'wrong' } })),
-          scene.client.admin().grant({ user: 'ann', group: `${minute}` }),
+          scene.client.admin().createUser(`user-${minute}`, 'right'),
         ]),
       );
       mkdirSync(`${scene.folder}/audit`);

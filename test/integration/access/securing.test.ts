@@ -95,8 +95,8 @@ test('an open cluster gets TLS, users and rights under load, and no send fails',
 
   for (const name of ['root', 'shop'])
     await stranger.admin().createUser(name, passwordOf(name).password);
-  await stranger.admin().grant({ user: 'shop', producer: 'orders' });
   await stranger.admin().alterBrokerConfigs({ set: { 'access.mode': 'audit' } });
+  await stranger.admin().grant({ user: 'shop', producer: 'orders' });
   const audited = () =>
     IDS.map((id) => readFileSync(`${folder.path}/audit-${id}`, 'utf8')).join('');
   await until('the old client is in the log', () =>

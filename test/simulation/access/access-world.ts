@@ -13,7 +13,7 @@ export const TOPIC = 't';
 export const STALENESS_MS = 2_000;
 
 /**
- * No node has a mode of its own, so one that decides before it knows the metadata lets everybody
+ * No node names a mode, so one that decides before it knows the metadata lets everybody
  * in.
  */
 const SETTINGS = {

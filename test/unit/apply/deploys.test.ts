@@ -5,6 +5,7 @@ import { apply } from './applying.ts';
 
 test('rights are given before a queue needs them, and taken afterwards', async () => {
   const { run, admin } = await queueWorld();
+  await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'audit' } }));
   const file = (topics: string, ...acls: string[]) =>
     `prefixes: t\ntopics: { t: , t2: }\nqueues: { q: { topics: [${topics}] } }\nacls: [${acls.map((acl) => `{ operation: Read, ${acl} }`)}]`;
   await run(apply(admin, file('t', 'user: old, topic: t', 'user: v, topic: t2, deny: true')));
@@ -96,6 +97,7 @@ test('concurrent runs succeed, unless their files disagree', async () => {
 
 test('a new topic that the workers of a queue may not read is a warning', async () => {
   const { run, admin } = await queueWorld();
+  await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'audit' } }));
   await run(apply(admin, 'acls: [{ user: w, consumer: t, group: q }, { user: v, group: q }]'));
   const warningsOf = async (acls: string) => {
     const file = `topics: { t2: }\nqueues: { q: { topics: [t, t2] } }\nacls: [${acls}]`;
@@ -109,6 +111,7 @@ test('a new topic that the workers of a queue may not read is a warning', async 
 
 test('taking a right from a user is a warning, and widening it is not', async () => {
   const { run, admin } = await queueWorld();
+  await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'audit' } }));
   const file = (acls: string) => `prefixes: [t, q]\nqueues: { q: { topics: t } }\nacls: [${acls}]`;
   const warningsOf = async (acls: string) =>
     (await run(apply(admin, file(acls), true, 0))).warnings;

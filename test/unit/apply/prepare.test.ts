@@ -180,6 +180,7 @@ test('a limit per key is lifted only after a warning', async () => {
 
 test('a new denial that matches nothing is a warning, and other such ACLs are notes', async () => {
   const { run, admin } = await queueWorld();
+  await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'audit' } }));
   const text = 'acls:\n- { user: a, consumer: "x, y" }\n- { user: a, consumer: s.*.p, deny: true }';
   expect(await run(apply(admin, text))).toMatchObject({
     warnings: [expect.stringMatching(/^f:3: this denial .* stands for itself/)],
@@ -208,4 +209,11 @@ test('a queue takes a topic that it gives up for its dead letters, unless it als
   );
   await run(apply(admin, file('{ topics: s.b, deadLetters: s.a }'), true));
   expect((await run(admin.describeQueue('s.q'))).deadLetters).toBe('s.a');
+});
+
+test('a file with ACLs changes nothing while the mode is off', async () => {
+  const { run, admin } = await queueWorld();
+  const text = 'topics: { fresh: }\nacls: [{ user: a, consumer: s, deny: true }]';
+  await expect(run(apply(admin, text))).rejects.toThrow(/^f:2: .*access.mode is off/);
+  await expect(run(admin.describeTopic('fresh'))).rejects.toThrow('fresh');
 });

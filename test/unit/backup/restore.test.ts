@@ -100,6 +100,7 @@ test('users, rights and quotas come back, and hold before any record is there', 
   await world.cluster.addTopic('t');
   for (const name of ['root', 'ann', 'copier'])
     await run(admin.createUser(name, passwordOf(name).password));
+  await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'audit' } }));
   await run(admin.grant({ user: 'root', admin: true }));
   await run(admin.grant({ user: 'ann', producer: 't' }));
   await run(admin.grant({ user: 'copier', operation: 'ClusterAction', cluster: true }));

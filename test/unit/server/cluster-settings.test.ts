@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest';
+import { replaceFile } from '../../../src/env/replace-file.ts';
 import { nodeCaller } from '../../../src/model/caller.ts';
+import { aclsOf } from '../../../src/model/grants.ts';
 import { atLevel } from '../../support/older-level.ts';
 import { ServerCluster } from '../../support/server-cluster.ts';
+import { tokenIssuer } from '../../support/token-issuer.ts';
 
 type Settings = Record<string, string>;
 const FOR_EVER = { 'log.retention.ms': '-1' };
@@ -110,4 +113,57 @@ test.each<[string, Settings, Settings, string, string]>([
   await start(2);
   expect(ofTopic('retention.ms')).toEqual([kept, kept]);
   expect(modes()).toEqual([mode, mode]);
+});
+
+const DENIAL = { acls: aclsOf({ user: 'stolen', admin: true, deny: true }) };
+
+/** Puts a file on the machine of node 1. */
+async function write(cluster: ServerCluster, path: string, text: string): Promise<void> {
+  const { files } = (cluster.nodes.get(1) ?? cluster.add(1)).machine.env;
+  await cluster.run(replaceFile(files, '/', path, Buffer.from(text)));
+}
+
+test('an ACL is refused while the mode is off', async () => {
+  const { cluster, at, alter } = await started({}, {});
+  const create = async () => (await cluster.run(at(2).createAcls(DENIAL))).results[0]!.error;
+  expect(await create()).toMatchObject({
+    name: 'SECURITY_DISABLED',
+    message: expect.stringContaining('varve config set access.mode=audit'),
+  });
+  await alter({ 'access.mode': 'audit' });
+  expect(await create()).toBeUndefined();
+});
+
+const FILE = { 'access.file': '/access.yaml' };
+const USERS = 'users: { ann: secret }\ngrants: [{ user: ann, consumer: t }]';
+const TOKENS = tokenIssuer().settings('https://issuer.test/keys');
+
+test('a new cluster enforces its access file', async () => {
+  const cluster = new ServerCluster(1, [1]);
+  await write(cluster, 'access.yaml', USERS);
+  await cluster.run(cluster.start(1, FILE));
+  await expect(cluster.topics(1)).rejects.toThrow('this cluster needs a login');
+});
+
+test('a new cluster with OIDC starts only with a mode', async () => {
+  const cluster = new ServerCluster(1, [1]);
+  await expect(cluster.run(cluster.start(1, TOKENS))).rejects.toThrow(/^access.mode: a new/);
+  await cluster.run(cluster.start(1, { ...TOKENS, 'access.mode': 'off' }));
+  expect(await cluster.topics(1)).toEqual([]);
+});
+
+test.each([
+  ['ACLs', FILE],
+  ['OIDC logins', TOKENS],
+])('an existing cluster with %s stays open, but needs a mode to be upgraded', async (what, own) => {
+  const { cluster, at, start, alter, modes, problems } = await atLevel(8, () => started({}));
+  await write(cluster, 'access.yaml', USERS);
+  await start(1, own);
+  const upgrade = () => cluster.run(at(1).upgradeCluster({ validateOnly: false }));
+  expect(modes()).toEqual(['off']);
+  expect(await problems(1)).toMatchObject([{ kind: 'access-mode-missing', severity: 'error' }]);
+  await expect(upgrade()).rejects.toThrow(`the cluster has ${what} and no access.mode`);
+  await alter({ 'access.mode': 'off' });
+  expect(await problems(1)).toEqual([]);
+  expect(await upgrade()).toMatchObject({ metadataVersion: 9 });
 });

@@ -52,6 +52,7 @@ async function startCluster() {
   await cluster.start(1, 2);
   await using anonymous = await cluster.connect();
   await anonymous.admin().createUser('rival', PASSWORD);
+  await anonymous.admin().alterBrokerConfigs({ set: { 'access.mode': 'audit' } });
   await anonymous.admin().grant(['rival', 'ANONYMOUS'].map((user) => ({ user, admin: true })));
   const brokers = [cluster.node(1).address];
   const client = stack.use(

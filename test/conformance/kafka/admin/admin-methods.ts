@@ -62,7 +62,7 @@ export async function writeAdminMethods(): Promise<number> {
     const ourPort = await freePort();
     await using broker = new BrokerProcess(
       `${workspace.makeFolder('varve')}/data`,
-      ...['--kafka', `127.0.0.1:${ourPort}`],
+      ...['--kafka', `127.0.0.1:${ourPort}`, '--set', 'access.mode=audit'],
     );
     await broker.start();
     const theirPort = await startKafka(workspace);
@@ -140,7 +140,7 @@ ${rows.join('\n')}
 const HEAD = `# Admin libraries, method by method
 
 Written by \`npm run conformance -- --admin-methods\`; do not edit. Every method that an admin library has is called
-once with arguments that make sense, on a broker of ours and on an Apache Kafka with its default settings, where
+once with arguments that make sense, on a broker of ours with \`access.mode=audit\` and on an Apache Kafka with its default settings, where
 \`not yet\` means that the API is not served, so that the library itself refuses, at once and by that name. Each call
 has 10 s, and would be said to hang after them.
 `;

@@ -156,6 +156,7 @@ export const securedChecks = {
     await onKafka('addAcls', { acls });
     const { code, stdout, stderr } = await run(['kafka', 'acls', ...world.from]);
     deepStrictEqual({ code, stderr }, { code: 0, stderr: '' });
+    await varve.ask(1, 'config', 'set', 'access.mode=audit');
     // A denial for all users needs --yes.
     await varve.ask(1, 'apply', fileOf(world, 'acls.yaml', stdout), '--yes');
     deepStrictEqual(await onVarve('acls'), await onKafka('acls'));

@@ -297,6 +297,7 @@ test('a follower refuses an open cluster if the original enforces rights', async
   const { original, standby, follow } = await twoSites();
   const auth = { username: 'root', password: 'a long password' };
   await original.run(original.admin.createUser(auth.username, auth.password));
+  await original.run(original.admin.alterBrokerConfigs({ set: { 'access.mode': 'audit' } }));
   await original.run(original.admin.grant({ user: 'root', admin: true }));
   const root = (await anotherClient(original, { auth })).admin();
   await original.run(root.alterBrokerConfigs({ set: { 'access.mode': 'enforce' } }));

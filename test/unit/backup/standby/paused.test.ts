@@ -19,7 +19,9 @@ async function backedUp(): Promise<BackupWorld> {
   await run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
   await run(producer.schedule(SCHEDULED));
   await run(admin.createUser('ann', 'a long password'));
+  await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'audit' } }));
   await run(admin.grant(RIGHT));
+  await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'off' } }));
   await run(admin.setQuota({ user: 'ann' }, { producerByteRate: 1e6 }));
   await run(admin.alterBrokerConfigs({ set: { 'log.retention.ms': 86_400_000 } }));
   await original.backUp();

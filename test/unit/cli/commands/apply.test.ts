@@ -18,6 +18,7 @@ test('the commands of the guide', async () => {
     example('src/manual/guides/apply.md', 'Start from an existing cluster'),
   ];
   await run(['topic', 'create', 'shop.old']);
+  await run(['config', 'set', 'access.mode=audit']);
   const outputs: string[] = [];
   for (const line of commands.join('').trim().split('\n')) {
     const { stdout, ...rest } = await run(

@@ -3,9 +3,9 @@ import { expect, test } from 'vitest';
 import { codesIn, logIn } from '../../../support/kafka-rights.ts';
 import { securedWorld } from '../secured-world.ts';
 
-/** These APIs work while access control is off. */
+/** In this mode these APIs need no login. */
 async function open() {
-  const secured = await securedWorld({ 'access.mode': 'off' });
+  const secured = await securedWorld({ 'access.mode': 'audit' });
   return { ...secured, call: secured.connect({ needsSasl: false }).call };
 }
 

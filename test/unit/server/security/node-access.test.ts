@@ -18,7 +18,6 @@ const enforce = { 'access.mode': 'enforce' };
 
 test.for([
   [{}, { producer: 't' }, undefined],
-  [{ 'access.file': '/access.yaml' }, { producer: 't' }, 'everybody may do everything'],
   [enforce, { operation: 'Describe', cluster: true }, 'nobody may manage'],
   [
     { ...tokenIssuer().settings('file:///keys'), 'sasl.oauthbearer.principal.prefix': '' },

@@ -1,5 +1,5 @@
 import { mistake } from '../config/yaml-value.ts';
-import { doubtAbout, doubtAboutName } from '../controller/access/acl-doubts.ts';
+import { doubtAbout, whyDeniesNothing } from '../controller/access/acl-doubts.ts';
 import { type Acl, aclText, EVERY_USER } from '../model/acl.ts';
 import { aclKey, type ClusterState, type Declarations, type Scope } from './resources.ts';
 import type { Step } from './steps.ts';
@@ -22,10 +22,10 @@ export function planAcls({ acls }: Declarations, state: ClusterState, pruned: Sc
   const notes = new Set<string>();
   for (const [key, { at, acl }] of wanted) {
     const doubt = doubtAbout(acl);
-    // A new denial that denies nothing is a warning of its step.
-    const isWarned = !existing.has(key) && whyDeniesNothing(acl);
-    if (doubt !== undefined && !isWarned) notes.add(`${at}: ${doubt}`);
+    if (doubt !== undefined) notes.add(`${at}: ${doubt}`);
     if (existing.has(key)) continue;
+    const missed = whyDeniesNothing(acl);
+    if (missed !== undefined) throw mistake(at, missed);
     if (acl.permission === 'deny' && acl.principal === state.caller)
       throw mistake(
         at,
@@ -41,10 +41,6 @@ export function planAcls({ acls }: Declarations, state: ClusterState, pruned: Sc
   }
   return { ...inOrder(steps), notes: [...notes] };
 }
-
-/** Only of topics is it known which names cannot exist. */
-export const whyDeniesNothing = (acl: Acl): string | undefined =>
-  acl.permission === 'deny' && acl.resource === 'topic' ? doubtAboutName(acl) : undefined;
 
 export function aclsAfter(steps: readonly Step[], before: readonly Acl[]): Acl[] {
   const byKey = new Map(before.map((acl) => [aclKey(acl), acl]));

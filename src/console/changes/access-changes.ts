@@ -3,6 +3,7 @@ import { orNothing } from '../../client/admin/briefly.ts';
 import type { Admin } from '../../client/api/admin.ts';
 import type { RetentionHoldOptions } from '../../client/api/admin-access.ts';
 import { endOfHoldText } from '../../client/warnings.ts';
+import { whyDeniesNothing } from '../../controller/access/acl-doubts.ts';
 import { ACLS_ARE_OFF } from '../../controller/access/acls.ts';
 import {
   type Acl,
@@ -81,6 +82,8 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
   grant: change(grant, async (wanted, { admin }) => {
     const acls = aclsIn(wanted);
     if ((await admin.describeCaller()).mode === 'off') throw new Refusal(409, ACLS_ARE_OFF.detail);
+    const missed = acls.map(whyDeniesNothing).find((why) => why !== undefined);
+    if (missed !== undefined) throw new Refusal(400, missed);
     const count = counted(acls.length, 'ACL');
     const whom = wanted.user === '*' ? 'everybody' : principalOf(wanted.user);
     return {

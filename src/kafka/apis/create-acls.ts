@@ -27,6 +27,7 @@ export const createAcls: Api = api(
     const acls = creations.map((each) =>
       fromKafkaAcl({ ...each, patternType: each.resourcePatternType }),
     );
-    return { throttleTimeMs: 0, results: await itemErrors(acls, broker.createAcls({ acls })) };
+    const created = broker.createAcls({ acls }, 'as by Kafka');
+    return { throttleTimeMs: 0, results: await itemErrors(acls, created) };
   },
 );

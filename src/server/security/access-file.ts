@@ -3,6 +3,7 @@ import { accessSettings } from '../../access/access-config.ts';
 import { passwordIn } from '../../codec/password-text.ts';
 import { SettingError } from '../../config/setting.ts';
 import { readYaml } from '../../config/settings-file.ts';
+import { whyDeniesNothing } from '../../controller/access/acl-doubts.ts';
 import { checkAcl } from '../../controller/access/acls.ts';
 import { problemOfUserName } from '../../controller/access/users.ts';
 import { FileError, type FileSystem } from '../../env/ports.ts';
@@ -100,7 +101,8 @@ export function checkFirstAccess(
   try {
     const acls = grants.flatMap(aclsOf);
     const wrong = acls.map(checkAcl).find((refusal) => refusal !== null);
-    if (wrong !== undefined) throw invalid(wrong.detail);
+    const why = wrong?.detail ?? acls.map(whyDeniesNothing).find((each) => each !== undefined);
+    if (why !== undefined) throw invalid(why);
     return { revision, users: Object.entries(users), acls };
   } catch (error) {
     throw error instanceof ApiError ? invalid(error.message) : error;

@@ -178,16 +178,17 @@ test('a limit per key is lifted only after a warning', async () => {
   expect(await warningsOf(', perKey: { rate: { jobs: 9 } }')).toMatch(/^[^,]*concurrency per key/);
 });
 
-test('a new denial that matches nothing is a warning, and other such ACLs are notes', async () => {
+test('a new denial that matches nothing is refused, and other such ACLs are notes', async () => {
   const { run, admin } = await queueWorld();
   await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'audit' } }));
-  const text = 'acls:\n- { user: a, consumer: "x, y" }\n- { user: a, consumer: s.*.p, deny: true }';
+  const text = 'acls:\n- { user: a, consumer: "x, y" }';
+  const denying = apply(admin, `${text}\n- { user: a, consumer: s.*.p, deny: true }`);
+  await expect(run(denying)).rejects.toThrow(/^f:3: this denial .* stands for itself/);
+  expect(await run(admin.listAcls())).toEqual([]);
   expect(await run(apply(admin, text))).toMatchObject({
-    warnings: [expect.stringMatching(/^f:3: this denial .* stands for itself/)],
+    warnings: [],
     notes: [expect.stringMatching(/^f:2: "x, y" matches no topic/)],
   });
-  const again = await run(apply(admin, text));
-  expect([again.warnings.length, again.notes.length]).toEqual([0, 2]);
 });
 
 test.for(['1d', '30d'])('a restored topic with a window of %s matches its file', async (window) => {

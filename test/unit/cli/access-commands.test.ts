@@ -165,7 +165,7 @@ test('a grant to a misspelt user gets a note', async () => {
 test.each([
   ['--producer a,b', 'matches no topic'],
   ['--consumer a/*', 'matches no topic'],
-  ['--consumer *.events --deny', '* stands for itself'],
+  ['--consumer *.events', '* stands for itself'],
   ['--group a*b', '* stands for itself'],
   ['--operation Write --group g', 'no call needs Write on a group'],
   ['--operation Read --cluster', 'no call needs Read on a cluster'],
@@ -173,6 +173,15 @@ test.each([
   const { code, stderr } = await admin(`acl grant CN=odd ${options}`);
   expect([code, ...stderr.trim().split('\n')]).toEqual([0, expect.stringContaining(part)]);
 });
+
+test.each(['CN=denied --consumer *.pii', 'CN=denied --group a*b', 'guest.* --admin'])(
+  'a denial for %s is refused',
+  async (options) => {
+    const { code, stderr } = await admin(`acl grant ${options} --deny`);
+    expect([code, stderr]).toEqual([4, expect.stringContaining('* stands for itself')]);
+    expect((await admin('acl list CN=denied')).stdout).not.toContain('deny');
+  },
+);
 
 test('a * within the name of a user gets a warning', async () => {
   expect((await admin('acl grant guest.* --group g')).stderr).toContain('* stands for itself');

@@ -39,7 +39,7 @@ export function addUser(program: Command, context: CommandContext): void {
 
   const remove = noun
     .command('delete')
-    .description('delete a user, and close its connections')
+    .description('delete a user and its grants, and close its connections')
     .argument('<NAME>')
     .option('--yes', 'also if you are logged in as this user; do not wait after a warning');
   addAdminOptions(remove).action((name, options) =>
@@ -49,11 +49,8 @@ export function addUser(program: Command, context: CommandContext): void {
         throw usage(
           `you are logged in as ${name}, and may be the last one who can manage users; delete it as another user, or give --yes`,
         );
-      // First, as people may delete the user that they are logged in as.
-      const { length } = await admin.listAcls({ principal: principalOf(name) }, call);
       await admin.deleteUser(name, revokeOptions(options, context));
-      const left = `; its ACLs stay for a user of that name, until "varve acl revoke --all" deletes them`;
-      return { json: { name }, text: `deleted user ${printable(name)}${length > 0 ? left : ''}\n` };
+      return { json: { name }, text: `deleted user ${printable(name)}\n` };
     }),
   );
 

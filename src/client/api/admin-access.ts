@@ -133,7 +133,7 @@ export interface AccessMethods {
    */
   setPassword(name: string, password: string, options?: CallOptions): Promise<void>;
 
-  /** Deletes a user, and closes its connections. Its ACLs stay, as in Kafka. */
+  /** Deletes a user and its grants, and closes its connections. Its denials stay. */
   deleteUser(name: string, options?: RevokeOptions): Promise<void>;
 
   /** The users that have a password. Those with only a token or a certificate are not listed. */

@@ -72,7 +72,7 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
       ? ' You are this user, and may be the last one who can manage users.'
       : '';
     return {
-      summary: `Deletes the user ${user}, and ends its connections and logins. Its ACLs stay.${warning}`,
+      summary: `Deletes the user ${user} and its grants, and ends its connections and logins. Its denials stay.${warning}`,
       ...(await endedHolds(admin, { deletedUsers: [user] })),
       typed: user,
       apply: () => admin.deleteUser(user).then(() => `Deleted ${user}.`),

@@ -29,7 +29,7 @@ test('a refusal names the command that mends it', async () => {
   expect(command).toBe('acl grant shop --operation Create --topic mine');
   await admin(command);
   expect((await shop('topic create mine')).code).toBe(0);
-  expect((await admin('user delete shop')).stdout).toContain('its ACLs stay');
+  await admin('user delete shop');
   expect(await shop('topic list')).toMatchObject({
     code: 4,
     stderr: expect.stringContaining('password is wrong'),
@@ -191,6 +191,21 @@ test('a * within the name of a user gets a warning', async () => {
 test('grants that can match get no warning', async () => {
   const options = '--admin --producer .* --consumer * --group a/b --transactional-id t*';
   expect((await admin(`acl grant CN=fine ${options}`)).stderr).toBe('');
+});
+
+test('a new user has the denials of a deleted one, but not its grants', async () => {
+  await admin('user create leaver --generate');
+  await admin('acl grant leaver --group allowed');
+  await admin('acl grant leaver --group denied --deny');
+  await admin('user password leaver --generate');
+  const names = async () =>
+    JSON.parse((await admin('acl list leaver --json')).stdout)
+      .map(({ name }) => name)
+      .sort();
+  expect(await names()).toEqual(['allowed', 'denied']);
+  await admin('user delete leaver');
+  await admin('user create leaver --generate');
+  expect(await names()).toEqual(['denied']);
 });
 
 test('a user deletes itself only with --yes', async () => {

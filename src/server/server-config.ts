@@ -164,7 +164,7 @@ export const serverSettings: SettingGroup<ServerConfig> = {
   kafkaListeners: setting.text({
     key: 'kafka.listeners',
     default: 'PLAINTEXT://127.0.0.1:9092',
-    doc: 'Where Kafka clients are served: NAME://HOST:PORT, several with commas between; empty for nowhere. Port 0 picks a free one.',
+    doc: 'Where Kafka clients are served: NAME://HOST:PORT, several with commas between; empty for nowhere. Port 0 picks a free one. Unless it is set, there is none if gRPC clients must show a certificate or log in.',
   }),
   kafkaAdvertisedListeners: setting.text({
     key: 'kafka.advertised.listeners',

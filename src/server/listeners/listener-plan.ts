@@ -5,7 +5,7 @@ import { httpApiSettings } from '../../http/http-config.ts';
 import { type NodeId, nodeId } from '../../model/ids.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { type Certificates, readTlsFiles } from '../security/tls-files.ts';
-import type { ServerConfig } from '../server-config.ts';
+import { type ServerConfig, serverSettings } from '../server-config.ts';
 import { parseVoters } from '../voters.ts';
 import { type KafkaListenerPlan, planKafkaListeners } from './kafka-listeners.ts';
 import {
@@ -13,6 +13,7 @@ import {
   checkGrpcListener,
   checkKafkaListener,
   checkPeerListener,
+  mustKnowCallers,
 } from './listener-policy.ts';
 import { TrustedProxies } from './trusted-proxies.ts';
 
@@ -43,7 +44,11 @@ export async function planListeners(
   const { listener: ofApi } = parseSettings(httpApiSettings, settings);
   if (ofApi !== '') checkGrpcListener(config, grpc, ofApi, httpApiSettings.listener.key);
   checkAdvertised(config.grpcAdvertisedListener || config.grpcListener);
-  const kafkaPlans = planKafkaListeners(config);
+  // The default listener would let every user of this machine in, whom gRPC asks who it is.
+  const asksCallers =
+    grpc?.ca !== undefined || mustKnowCallers(config.grpcListener, config.insecure);
+  const isOff = asksCallers && !settings.has(serverSettings.kafkaListeners.key);
+  const kafkaPlans = isOff ? [] : planKafkaListeners(config);
   const kafka = await read(
     'kafka.tls',
     config.kafkaTlsCertFile,

@@ -121,6 +121,9 @@ const copies: Suite = { ...whole, name: 'copies', command: simulation('copies') 
 /** The part of it that races sends with deduplication ids. */
 const tenants: Suite = { ...whole, name: 'tenants', command: simulation('tenants') };
 
+/** The part of it in which retention overtakes readers. */
+const readers: Suite = { ...whole, name: 'readers', command: simulation('readers') };
+
 /** The part of it that deploys new versions of a service. */
 const deploys: Suite = { ...whole, name: 'deploys', command: simulation('deploys') };
 
@@ -230,6 +233,7 @@ const all: readonly Suite[] = [
   restores,
   copies,
   tenants,
+  readers,
   deploys,
   moves,
   repair,

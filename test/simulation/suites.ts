@@ -7,6 +7,7 @@ import { keysSuite } from './keys/keys-suite.ts';
 import { movesSuite } from './moves/moves-suite.ts';
 import { queuesSuite } from './queues/queues-suite.ts';
 import { quorumSuite } from './quorum/quorum-suite.ts';
+import { readerSuite } from './readers/reader-suite.ts';
 import { repairSuite } from './repair/repair-suite.ts';
 import { restoreSuite } from './restores/restore-suite.ts';
 import { schedulesSuite } from './schedules/schedules-suite.ts';
@@ -25,6 +26,7 @@ const SUITES = [
   movesSuite,
   queuesSuite,
   quorumSuite,
+  readerSuite,
   repairSuite,
   restoreSuite,
   schedulesSuite,

@@ -7,6 +7,8 @@ import { COPY_COUNTS } from '../copies/copy-load.ts';
 import { copySuite } from '../copies/copy-suite.ts';
 import { DEPLOY_COUNTS } from '../deploys/deploy-load.ts';
 import { deploySuite } from '../deploys/deploy-suite.ts';
+import { READER_COUNTS } from '../readers/reader-load.ts';
+import { readerSuite } from '../readers/reader-suite.ts';
 import { RESTORE_COUNTS, restoreSuite } from '../restores/restore-suite.ts';
 import type { SeedSuite } from '../seed-suite.ts';
 import { TENANT_COUNTS } from '../tenants/tenant-load.ts';
@@ -31,6 +33,8 @@ const hasCallers = ({ seed }: ClusterPlan): boolean => seed % 3 !== 1;
 const hasLedger = ({ seed }: ClusterPlan): boolean => seed % 6 === 1;
 /** And these once more, for clients that race to send the same ids. */
 const hasTenants = ({ seed }: ClusterPlan): boolean => seed % 5 === 0;
+/** And these, for readers that retention overtakes. */
+const hasReaders = ({ seed }: ClusterPlan): boolean => seed % 5 >= 3;
 
 function joined(steps: ClusterResult, restores: ClusterResult): ClusterResult {
   const counts = new Map(steps.counts);
@@ -59,6 +63,7 @@ export const wholeSuite: SeedSuite<ClusterPlan, ClusterResult> = {
       ...DEPLOY_COUNTS,
       ...TIER_COUNTS,
       ...TENANT_COUNTS,
+      ...READER_COUNTS,
       'repeated orders',
       'queues with limits per key',
       'asynchronous encodings',
@@ -69,8 +74,9 @@ export const wholeSuite: SeedSuite<ClusterPlan, ClusterResult> = {
     ]),
   drawPlan: drawWholePlan,
   async runPlan(plan, print) {
-    const steps = await runPlan(plan, print, (world) => new WholeLoad(world, hasCallers(plan)));
-    const result = hasTenants(plan) ? joined(steps, await tenantSuite.runPlan(plan, print)) : steps;
+    let result = await runPlan(plan, print, (world) => new WholeLoad(world, hasCallers(plan)));
+    if (hasTenants(plan)) result = joined(result, await tenantSuite.runPlan(plan, print));
+    if (hasReaders(plan)) result = joined(result, await readerSuite.runPlan(plan, print));
     if (hasLedger(plan))
       return joined(
         result,

@@ -3,73 +3,62 @@ import type { FormerFilter } from '../../metadata/metadata-records.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
-import { partitionName } from '../../model/ids.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { covers, type QueueFilter } from '../../model/queue-filter.ts';
 import type { JobRange } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ChangePlan } from '../change-plan.ts';
 
 const MAX_FORMER_FILTERS = 16;
 
-/** The filters by which a queue takes new records, and that `filter` does not cover. */
-export const filtersEndedBy = (queue: QueueImage, filter: QueueFilter): QueueFilter[] =>
-  [queue, ...(queue.formerFilters ?? []).filter(({ ends }) => ends === undefined)]
-    .map((each) => each.filter)
-    .filter((each) => !covers(filter, each));
+/**
+ * The end of a former filter until its leader has told where the partition ends. That can only be
+ * asked after the change, as jobs arrive until then.
+ */
+export const OPEN_END: number = Number.MAX_SAFE_INTEGER;
+
+export const hasOpenEnds = ({ formerFilters = [] }: QueueImage): boolean =>
+  formerFilters.some(({ ends }) => ends?.some(({ offset }) => offset === OPEN_END));
 
 /**
  * The former filters of a queue that gets `filter`, so that no job which waits is dropped.
  *
  * @param older the filter of an old instance, whose jobs the queue is to take, too
- * @param isRepeated the change is a service's declaration, which must not fail during an outage. If
- *   a backlog is not known, the filters that it ends go on until the next one
- * @throws ApiError a retriable one if any other change needs a backlog that is not known
+ * @param backlogs they close open ends, and remove those that no job lies before
+ * @throws ApiError if there would be too many
  */
 export function formerFiltersAfter(
   image: MetadataImage,
   queue: QueueImage,
-  {
-    filter,
-    older,
-    isRepeated,
-  }: { readonly filter: QueueFilter; readonly older?: QueueFilter; readonly isRepeated?: boolean },
+  { filter, older }: { readonly filter: QueueFilter; readonly older?: QueueFilter },
   backlogs: readonly JobRange[],
 ): readonly FormerFilter[] {
   if (metadataLevel(image) < KEPT_JOBS_LEVEL) return [];
-  const before = (queue.formerFilters ?? []).filter((each) => !covers(filter, each.filter));
+  const isLeftOut = (each: FormerFilter): boolean => !covers(filter, each.filter);
+  const before = (queue.formerFilters ?? []).filter(isLeftOut);
   if (older !== undefined) {
     const isTaken = (each: FormerFilter): boolean => !each.ends && covers(each.filter, older);
     return [{ filter }, ...before].some(isTaken) ? before : [...before, { filter: older }];
   }
-  const ended = filtersEndedBy(queue, filter);
-  if (ended.length === 0) return before;
   const ranges = new Map(backlogs.map((each) => [partitionName(each), each]));
-  const unknown = partitionsOf(image, queue).find((place) => !ranges.has(place));
-  if (unknown !== undefined) {
-    if (isRepeated)
-      return [...before.filter(({ ends }) => ends), ...ended.map((filter) => ({ filter }))];
-    const detail = `queue ${queue.name} cannot narrow its filter yet, as no leader of ${unknown} has told which jobs wait`;
-    throw new ApiError(Errors.LEADER_NOT_AVAILABLE, detail);
-  }
-  const waiting = [...ranges.values()]
-    .filter(({ from, to }) => from < to)
-    .map(({ topic, partition, to }) => ({ topic, partition, offset: to }));
-  const after = [
-    ...before.map(({ filter, ends = [] }) => ({
-      filter,
-      ends: ends.filter((end) => end.offset > (ranges.get(partitionName(end))?.from ?? end.offset)),
-    })),
-    ...ended.map((filter) => ({ filter, ends: waiting })),
-  ].filter(({ ends }) => ends.length > 0);
-  if (after.length <= MAX_FORMER_FILTERS) return after;
+  const settle = (end: End): End[] => {
+    const { from = -1, to = OPEN_END } = ranges.get(partitionName(end)) ?? {};
+    const offset = end.offset === OPEN_END ? to : end.offset;
+    return offset > from && queue.topics.includes(end.topic) ? [{ ...end, offset }] : [];
+  };
+  const open = partitionsOf(image, queue).map((place) => ({ ...place, offset: OPEN_END }));
+  const after = [...before, ...[{ filter: queue.filter }].filter(isLeftOut)]
+    .map(({ filter, ends }: FormerFilter) => ({ filter, ends: ends?.flatMap(settle) ?? open }))
+    .filter(({ ends }) => ends.length > 0);
+  if (after.length <= Math.max(MAX_FORMER_FILTERS, before.length)) return after;
   const detail = `queue ${queue.name} still has jobs of ${MAX_FORMER_FILTERS} earlier filters; let its workers finish the oldest before you narrow it again`;
   throw new ApiError(Errors.POLICY_VIOLATION, detail);
 }
 
-const partitionsOf = (image: MetadataImage, { topics }: QueueImage): string[] =>
+type End = NonNullable<FormerFilter['ends']>[number];
+
+export const partitionsOf = (image: MetadataImage, { topics }: QueueImage): TopicPartition[] =>
   topics.flatMap((topic) =>
-    (topicByName(image, topic)?.partitions ?? []).map((_, partition) =>
-      partitionName({ topic, partition }),
-    ),
+    (topicByName(image, topic)?.partitions ?? []).map((_, partition) => ({ topic, partition })),
   );
 
 /** The offsets of a deleted topic say nothing about a new one of its name, unless that restores it. */

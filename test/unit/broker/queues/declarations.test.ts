@@ -192,3 +192,38 @@ test('a new queue goes on where the group of its name has stopped', async () => 
   await run(create({ from: 'earliest' }));
   expect((await run(admin.describeQueue('g'))).waiting).toBe(3);
 });
+
+test.each(['createQueue', 'alterQueue'])(
+  'a job that arrives while %s is on its way to narrow the filter stays a job',
+  async (method) => {
+    const { admin, cluster, sendKind, work, pass, run } = await world(only('charge', 'refund'));
+    const { controller } = cluster.servers.node(1).server.broker.services;
+    const change = controller[method].bind(controller);
+    const gate = Promise.withResolvers();
+    using _ = vi
+      .spyOn(controller, method)
+      .mockImplementation((...args) => gate.promise.then(() => change(...args)));
+    const topics = method === 'createQueue' && { topics: ['t'] };
+    const narrowing = admin[method]('q', { ...topics, ...only('charge') });
+    await pass(500);
+    await sendKind('refund');
+    gate.resolve();
+    await run(narrowing);
+    for (const kind of ['refund', 'charge']) await sendKind(kind);
+    const { seen } = work();
+    await pass(500);
+    expect(seen).toEqual(['refund#1', 'charge#1']);
+  },
+);
+
+test('a former filter takes no records of a topic that comes with the new one', async () => {
+  const { declare, cluster, client, run, work, pass } = await world(only('charge'));
+  await cluster.addTopic('u');
+  const producer = client.producer({ value: 'json' });
+  for (const kind of ['charge', 'refund'])
+    await run(producer.send({ topic: 'u', value: kind, headers: { kind } }));
+  await declare({ topics: ['t', 'u'], ...only('refund') });
+  const { seen } = work();
+  await pass(2_000);
+  expect(seen).toEqual(['refund#1']);
+});

@@ -57,6 +57,8 @@ const brand = Symbol.for('varve.VarveError');
 export interface VarveErrorOptions extends ErrorOptions {
   /** False unless given. */
   readonly retriable?: boolean;
+  /** Tells apart refusals with one code. */
+  readonly reason?: string | undefined;
   /** Which record could not be read, so that it can be passed over by `seek`. */
   readonly record?: FailedRecord;
   /** The keys that did not have the expected version. */
@@ -102,6 +104,11 @@ export class VarveError extends Error {
   readonly retriable: boolean;
   /** Set if one record could not be read. */
   readonly record: FailedRecord | undefined;
+  /**
+   * With POLICY_VIOLATION: `unconfirmed` if `force: true` would confirm the change, and
+   * `unfinished-jobs` if an erasure has waited in vain.
+   */
+  declare readonly reason?: 'unconfirmed' | 'unfinished-jobs' | (string & {});
   /** With VERSION_CONFLICT: the keys that did not have the expected version. */
   declare readonly conflicts?: readonly VersionConflict[];
   /**
@@ -121,6 +128,7 @@ export class VarveError extends Error {
     this.code = code;
     this.retriable = options?.retriable ?? false;
     this.record = options?.record;
+    if (options?.reason !== undefined) this.reason = options.reason;
     if (options?.conflicts !== undefined) this.conflicts = options.conflicts;
     if (options?.appendId !== undefined) this.appendId = options.appendId;
     if (options?.outcomes !== undefined) this.outcomes = options.outcomes;
@@ -139,7 +147,8 @@ export function varveErrorOf(
   message: string,
   options?: ErrorOptions,
 ): VarveError {
-  return new VarveError(error.name, message, { ...options, retriable: error.retriable });
+  const { name, retriable, reason } = error;
+  return new VarveError(name, message, { ...options, retriable, reason });
 }
 
 /**
@@ -159,10 +168,8 @@ export function errorOfStatus(status: RpcStatus, subject: string): VarveError {
 /** Turns an error of a call into a `VarveError`. The reason of an abort stays as it is. */
 export function errorOfCall(error: unknown, subject: string): unknown {
   if (!(error instanceof RpcError)) return error;
-  return new VarveError(errorOfRpcStatus(error.status).name, `${subject}: ${error.message}`, {
-    cause: error,
-    retriable: errorOfRpcStatus(error.status).retriable,
-  });
+  const message = `${subject}: ${error.message}`;
+  return varveErrorOf(errorOfRpcStatus(error.status), message, { cause: error });
 }
 
 export const closedError = (what: string): VarveError =>

@@ -1,12 +1,14 @@
-import { type Refusal, refuse } from './refusal.ts';
+import { UNCONFIRMED } from './errors.ts';
+import type { Refusal } from './refusal.ts';
 
 const HOW = '. To do it anyway, pass `force: true` (--yes)';
 
 /** Refuses a change that would lose something as a side effect, until its caller confirms it. */
-export const unconfirmed = (loss: string): Refusal => refuse('POLICY_VIOLATION', loss + HOW);
+export const unconfirmed = (loss: string): Refusal => ({ error: UNCONFIRMED, detail: loss + HOW });
 
-/** What would be lost, if this is the message of such a refusal. */
-export const lossIn = (message: string): string | undefined =>
-  message.includes(HOW)
-    ? message.slice(0, message.indexOf(HOW)).replace(/^topic \S+: /, '')
-    : undefined;
+/** What would be lost, if an error is such a refusal. */
+export function lossIn(error: unknown): string | undefined {
+  const { reason, message } = Object(error);
+  if (reason !== UNCONFIRMED.reason) return undefined;
+  return `${message}`.replace(HOW, '').replace(/^topic \S+: /, '');
+}

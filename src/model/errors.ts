@@ -25,6 +25,8 @@ export interface ProtocolError {
   readonly retriable: boolean;
   readonly grpc: GrpcStatusName;
   readonly message: string;
+  /** Tells apart refusals with one code, where a program acts on the difference. */
+  readonly reason?: string;
 }
 
 type Row = readonly [code: number, retriable: boolean, grpc: GrpcStatusName, message: string];
@@ -166,6 +168,17 @@ export const Errors: { readonly [name in ErrorName]: ProtocolError } = Object.fr
     Object.freeze({ code, name, retriable, grpc, message }),
   ]),
 ) as { readonly [name in ErrorName]: ProtocolError };
+
+/** A change that `force` would confirm. */
+export const UNCONFIRMED: ProtocolError = { ...Errors.POLICY_VIOLATION, reason: 'unconfirmed' };
+/** An erasure that can happen once the jobs of its key are finished. */
+export const UNFINISHED_JOBS: ProtocolError = {
+  ...Errors.POLICY_VIOLATION,
+  reason: 'unfinished-jobs',
+};
+
+export const withReason = (error: ProtocolError, reason: string | undefined): ProtocolError =>
+  reason === undefined ? error : { ...error, reason };
 
 const byCode: ReadonlyMap<number, ProtocolError> = new Map(
   Object.values(Errors).map((error) => [error.code, error]),

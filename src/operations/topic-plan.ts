@@ -3,7 +3,6 @@ import { outcomesOf } from '../client/admin/failed-items.ts';
 import type { Admin } from '../client/api/admin.ts';
 import type { CreatedTopic } from '../client/api/admin-topics.ts';
 import type { CallOptions, Outcome, ValidateOption } from '../client/api/calls.ts';
-import { VarveError } from '../client/errors.ts';
 import { lossIn } from '../model/confirmation.ts';
 import { DEDUPLICATION_WINDOW } from '../model/deduplication.ts';
 import type { TopicPartition } from '../model/ids.ts';
@@ -72,7 +71,7 @@ export async function planTopicSteps(
   const preview = {};
   for (const step of steps) {
     const outcome = await send(step, true).catch((error: unknown) => {
-      const text = VarveError.is(error) ? lossIn(error.message) : undefined;
+      const text = lossIn(error);
       if (text === undefined) throw error;
       losses.set(step, { text, deletes: true });
       return send(step, true);

@@ -1,3 +1,4 @@
+import { reasonOf } from './error-message.ts';
 import type { Error as ErrorMessage } from './generated/varve/v1/error.ts';
 import {
   boolFieldSize,
@@ -16,7 +17,8 @@ const errorSize = (error: ErrorMessage): number =>
   integerFieldSize(error.code) +
   textFieldSize(error.name) +
   boolFieldSize(error.retriable) +
-  textFieldSize(error.message);
+  textFieldSize(error.message) +
+  textFieldSize(error.reason ?? '');
 
 export const errorFieldSize = (error: ErrorMessage | undefined): number =>
   error === undefined ? 0 : messageFieldSize(errorSize(error));
@@ -32,6 +34,7 @@ export function writeError(
   writer.textField(2, error.name);
   writer.boolField(3, error.retriable);
   writer.textField(4, error.message);
+  writer.textField(5, error.reason ?? '');
 }
 
 export function readError(reader: ProtobufReader): ErrorMessage {
@@ -39,6 +42,7 @@ export function readError(reader: ProtobufReader): ErrorMessage {
   let name = '';
   let retriable = false;
   let message = '';
+  let reason = '';
   const outer = reader.enter();
   while (reader.hasMore) {
     const tag = reader.tag();
@@ -46,8 +50,9 @@ export function readError(reader: ProtobufReader): ErrorMessage {
     else if (tag === bytesTag(2)) name = reader.text();
     else if (tag === integerTag(3)) retriable = reader.bool();
     else if (tag === bytesTag(4)) message = reader.text();
+    else if (tag === bytesTag(5)) reason = reader.text();
     else reader.skip(tag);
   }
   reader.leave(outer);
-  return { code, name, retriable, message };
+  return { code, name, retriable, message, ...reasonOf(reason) };
 }

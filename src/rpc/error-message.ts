@@ -1,4 +1,4 @@
-import { ApiError, Errors, errorByCode, type ProtocolError } from '../model/errors.ts';
+import { ApiError, Errors, errorByCode, type ProtocolError, withReason } from '../model/errors.ts';
 import type { Error as ErrorMessage } from './generated/varve/v1/error.ts';
 import { RpcCode, RpcError, type RpcStatus } from './transport.ts';
 
@@ -7,6 +7,9 @@ import { RpcCode, RpcError, type RpcStatus } from './transport.ts';
  * partition or topic failed), or as the status of a call (all of it failed).
  */
 
+export const reasonOf = (reason: string | undefined): { readonly reason?: string } =>
+  reason ? { reason } : {};
+
 /** @param detail what exactly was wrong; without it the error's own text is used */
 export function toErrorMessage(error: ProtocolError, detail?: string): ErrorMessage {
   return {
@@ -14,6 +17,7 @@ export function toErrorMessage(error: ProtocolError, detail?: string): ErrorMess
     name: error.name,
     retriable: error.retriable,
     message: detail || error.message,
+    ...reasonOf(error.reason),
   };
 }
 
@@ -30,14 +34,15 @@ export function fromErrorMessage(message: ErrorMessage): ApiError {
           grpc: 'INTERNAL',
           message: message.message,
         };
-  return new ApiError(error, message.message || error.message);
+  return new ApiError(withReason(error, message.reason), message.message || error.message);
 }
 
 /** Peers limit the size of all trailers, often to 8 KiB, and a character can take nine bytes. */
 export const STATUS_CHARACTERS = 512;
 
 export function rpcStatusOfError(error: ProtocolError, detail?: string): RpcStatus {
-  return { code: RpcCode[error.grpc], message: detail || error.message, errorCode: error.code };
+  const message = detail || error.message;
+  return { code: RpcCode[error.grpc], message, errorCode: error.code, ...reasonOf(error.reason) };
 }
 
 /** The errors for calls that failed before a handler could choose one. */
@@ -57,7 +62,8 @@ const errorByRpcCode: ReadonlyMap<RpcCode, ProtocolError> = new Map([
  * The error that a status carries. If a library or the network made the status, the nearest error.
  */
 export function errorOfRpcStatus(status: RpcStatus): ProtocolError {
-  if (status.errorCode !== undefined) return errorByCode(status.errorCode);
+  if (status.errorCode !== undefined)
+    return withReason(errorByCode(status.errorCode), status.reason);
   return errorByRpcCode.get(status.code) ?? Errors.UNKNOWN_SERVER_ERROR;
 }
 

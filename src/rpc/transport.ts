@@ -261,6 +261,8 @@ export interface RpcStatus {
   readonly message: string;
   /** Code of the error in `model/errors.ts`, carried in the trailer `varve-error-code`. */
   readonly errorCode?: number;
+  /** As in `ProtocolError`. */
+  readonly reason?: string;
   /** True if the peer has certainly not seen the call, so that it had no effect. Never sent. */
   readonly neverSent?: boolean;
   /** True if nothing listens at the address, so its process has ended. Never sent. */

@@ -43,7 +43,13 @@ const topicId = fc.oneof(
   fc.uint8Array({ minLength: 16, maxLength: 16 }),
 );
 const error = fc.option(
-  fc.record({ code: int32, name: text, retriable: fc.boolean(), message: text }),
+  fc.record({
+    code: int32,
+    name: text,
+    retriable: fc.boolean(),
+    message: text,
+    reason: fc.constantFrom(undefined, 'unconfirmed'),
+  }),
   { nil: undefined },
 );
 const some = <T>(entry: fc.Arbitrary<T>): fc.Arbitrary<T[]> => fc.array(entry, { maxLength: 5 });
@@ -412,7 +418,10 @@ function understood(type: protobuf.Type, encoded: Uint8Array): unknown {
           return field.type === 'bytes' ? comparable(new Uint8Array(value as number[])) : value;
         };
         if (field.options?.['proto3_optional'] && !Object.hasOwn(message, field.name)) {
-          return [field.name, field.type === 'bytes' || type.root !== roots.log ? undefined : -1];
+          return [
+            field.name,
+            ['bytes', 'string'].includes(field.type) || type.root !== roots.log ? undefined : -1,
+          ];
         }
         const value = message[field.name];
         return [field.name, field.repeated ? (value as unknown[]).map(one) : one(value)];

@@ -1,4 +1,3 @@
-import { VarveError } from '../../client/errors.ts';
 import { orAbort } from '../../env/abortable.ts';
 import { lossIn } from '../../model/confirmation.ts';
 import { printable } from '../../model/printable.ts';
@@ -36,7 +35,7 @@ export async function confirming<T>(
   try {
     return await change(options.yes ?? false);
   } catch (error) {
-    const loss = VarveError.is(error) ? lossIn(error.message) : undefined;
+    const loss = lossIn(error);
     if (loss === undefined) throw error;
     context.errors.tell(`warning: ${printable(loss)}\n`);
     await confirm(options, context);

@@ -50,7 +50,8 @@ function unlessFailed<T>(
   const share =
     outcomes.length === 1 ? '' : ` (${errors.length} of ${outcomes.length} items have failed)`;
   const retriable = errors.every((error) => error.retriable);
-  throw new VarveError(first.code, `${first.message}${share}`, { retriable, outcomes });
+  const { code, message, reason } = first;
+  throw new VarveError(code, `${message}${share}`, { retriable, reason, outcomes });
 }
 
 /** The outcome of each item of such a call, also if some have failed. */

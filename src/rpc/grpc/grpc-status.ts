@@ -1,6 +1,6 @@
 import type { StatusObject } from '@grpc/grpc-js';
 import { errorByCode } from '../../model/errors.ts';
-import { STATUS_CHARACTERS } from '../error-message.ts';
+import { reasonOf, STATUS_CHARACTERS } from '../error-message.ts';
 import { RpcCode, type RpcStatus } from '../transport.ts';
 import { grpcLibraryInUse } from './grpc-library.ts';
 
@@ -11,10 +11,12 @@ import { grpcLibraryInUse } from './grpc-library.ts';
  *     varve-error-code       number of the error, such as 3
  *     varve-error-name       UNKNOWN_TOPIC_OR_PARTITION
  *     varve-error-retriable  true or false
+ *     varve-error-reason     as in `varve.v1.Error`, if there is one
  */
 const CODE_TRAILER = 'varve-error-code';
 const NAME_TRAILER = 'varve-error-name';
 const RETRIABLE_TRAILER = 'varve-error-retriable';
+const REASON_TRAILER = 'varve-error-reason';
 
 /**
  * How grpc-js words the reset of a stream: in general, during a write, and with ENHANCE_YOUR_CALM
@@ -32,6 +34,7 @@ export function toGrpcStatus(status: RpcStatus): StatusObject {
     metadata.set(CODE_TRAILER, String(status.errorCode));
     metadata.set(NAME_TRAILER, error.name);
     metadata.set(RETRIABLE_TRAILER, String(error.retriable));
+    if (status.reason !== undefined) metadata.set(REASON_TRAILER, status.reason);
   }
   // `slice` may leave half a surrogate pair, which would make the percent-encoding throw.
   const details = status.message.slice(0, STATUS_CHARACTERS).toWellFormed();
@@ -48,7 +51,10 @@ export function fromGrpcStatus(status: StatusObject): RpcStatus {
     : RpcCode.UNKNOWN;
   const { details } = status;
   const text = String(status.metadata.get(CODE_TRAILER)[0] ?? '');
-  if (/^-?\d{1,9}$/.test(text)) return { code, message: details, errorCode: Number(text) };
+  if (/^-?\d{1,9}$/.test(text)) {
+    const reason = reasonOf(status.metadata.get(REASON_TRAILER)[0]?.toString());
+    return { code, message: details, errorCode: Number(text), ...reason };
+  }
   if (RESET.test(details))
     return {
       code: RpcCode.UNAVAILABLE,

@@ -1,4 +1,4 @@
-import { STATUS_CHARACTERS } from '../error-message.ts';
+import { reasonOf, STATUS_CHARACTERS } from '../error-message.ts';
 import { bytes, int32, int64, MessageTable, text } from '../protobuf/message-table.ts';
 import {
   integerFieldSize,
@@ -39,6 +39,7 @@ export interface Frame {
   /** The status in a `close` frame. */
   readonly code: number;
   readonly errorCode: number;
+  readonly reason: string;
   readonly detail: string;
 }
 
@@ -56,6 +57,7 @@ const table = new MessageTable<Frame>({
   errorCode: int32(7),
   detail: text(8, MAX_TEXT_BYTES, 'the status'),
   timeoutMs: int64(9),
+  reason: text(10, MAX_TEXT_BYTES, 'the reason'),
 });
 
 /** @throws CorruptError */
@@ -66,20 +68,25 @@ const EMPTY = decodeFrame(new Uint8Array(0));
 export const encodeFrame = (frame: Partial<Frame>): Uint8Array =>
   table.encode({ ...EMPTY, ...frame });
 
-export const closeFrame = (id: number, { code, errorCode = 0, message }: RpcStatus): Uint8Array =>
+export const closeFrame = (
+  id: number,
+  { code, errorCode = 0, reason = '', message }: RpcStatus,
+): Uint8Array =>
   // A frame that the peer refuses would end all streams.
   encodeFrame({
     id,
     kind: FrameKind.close,
     code,
     errorCode,
+    reason,
     detail: message.slice(0, STATUS_CHARACTERS),
   });
 
-export const statusIn = ({ code, errorCode, detail: message }: Frame): RpcStatus => ({
+export const statusIn = ({ code, errorCode, reason, detail: message }: Frame): RpcStatus => ({
   code: code as RpcCode,
   message,
   ...(errorCode === 0 ? {} : { errorCode }),
+  ...reasonOf(reason),
 });
 
 /** Whatever has ended the carrier is not the fault of one stream or call, so each may try again. */

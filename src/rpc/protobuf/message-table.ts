@@ -171,6 +171,16 @@ export const anyText = (number: number, method: 'text' | 'name'): Field<string> 
   read: (reader) => reader[method](),
 });
 
+/** An `optional` text, which is written even if it is empty. */
+export const optionalText = (number: number): Field<string | undefined> => ({
+  ...anyText(number, 'text'),
+  absent: undefined,
+  size: (value) => (value === undefined ? 0 : messageFieldSize(Buffer.byteLength(value))),
+  write: (writer, value) => {
+    if (value !== undefined) writer.presentBytesField(number, Buffer.from(value));
+  },
+});
+
 /** Refuses longer texts; `what` names the text in the error. */
 export const text = (number: number, maxBytes: number, what: string): Field<string> => ({
   ...anyText(number, 'text'),

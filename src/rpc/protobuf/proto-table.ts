@@ -13,6 +13,7 @@ import {
   optional,
   optionalBool,
   optionalInteger,
+  optionalText,
   repeated,
   text,
   texts,
@@ -108,6 +109,8 @@ function scalarField(
       return optionalInteger(id, int32);
     case 'optional int64':
       return optionalInteger(id, int64);
+    case 'optional string':
+      return optionalText(id);
     case 'repeated int64':
       return int64s(id);
     case 'repeated string':

@@ -227,3 +227,12 @@ test('a former filter takes no records of a topic that comes with the new one', 
   await pass(2_000);
   expect(seen).toEqual(['refund#1']);
 });
+
+test('a refusal that `force` would lift says so in its reason', async () => {
+  const { admin, failure, send } = await world({ order: 'key' }, { nodes: 3 });
+  await send([1]);
+  const unconfirmed = { code: 'POLICY_VIOLATION', reason: 'unconfirmed' };
+  expect(await failure(admin.deleteQueue('q'))).toMatchObject(unconfirmed);
+  const growing = admin.createPartitions([{ name: 't', totalCount: 5 }]);
+  expect(await failure(growing)).toMatchObject(unconfirmed);
+});

@@ -1,7 +1,7 @@
 import { Metadata, type StatusObject } from '@grpc/grpc-js';
 import { expect, test } from 'vitest';
-import { Errors } from '../../../../src/model/errors.ts';
-import { rpcStatusOfError } from '../../../../src/rpc/error-message.ts';
+import { Errors, UNCONFIRMED } from '../../../../src/model/errors.ts';
+import { errorOfRpcStatus, rpcStatusOfError } from '../../../../src/rpc/error-message.ts';
 import { fromGrpcStatus, toGrpcStatus } from '../../../../src/rpc/grpc/grpc-status.ts';
 import { RpcCode } from '../../../../src/rpc/transport.ts';
 
@@ -16,6 +16,11 @@ const failed = (reason: string): string =>
 test('an outcome of ours comes back as it was sent', () => {
   const status = rpcStatusOfError(Errors.UNKNOWN_TOPIC_OR_PARTITION, 'there is no topic "x"');
   expect(fromGrpcStatus(toGrpcStatus(status))).toEqual(status);
+});
+
+test('the reason of a refusal outlasts the cut of a long message', () => {
+  const status = rpcStatusOfError(UNCONFIRMED, 'x'.repeat(5_000));
+  expect(errorOfRpcStatus(fromGrpcStatus(toGrpcStatus(status)))).toEqual(UNCONFIRMED);
 });
 
 test.each([

@@ -8,4 +8,5 @@ export interface Error {
   readonly name: string;
   readonly retriable: boolean;
   readonly message: string;
+  readonly reason?: string | undefined;
 }

@@ -14,18 +14,15 @@ export interface UnfinishedJobs {
   readonly isComplete: boolean;
 }
 
-/** How a refusal begins that a client waits out. Nodes of 0.5.0 use the same words. */
-export const NOT_ERASED = 'nothing was erased, as the key has unfinished jobs';
-
-const STATES = ['waiting', 'running', 'delayed', 'dead'] as const;
+export const JOB_STATES = ['waiting', 'running', 'delayed', 'dead'] as const;
 const MAX_NAMED = 5;
 
 export const jobCount = (jobs: UnfinishedJobs): number =>
-  STATES.reduce((sum, state) => sum + jobs[state], 0);
+  JOB_STATES.reduce((sum, state) => sum + jobs[state], 0);
 
 export function unfinishedText(queues: readonly UnfinishedJobs[]): string {
   const texts = queues.slice(0, MAX_NAMED).map((jobs) => {
-    const counts = STATES.filter((state) => jobs[state] > 0).map(
+    const counts = JOB_STATES.filter((state) => jobs[state] > 0).map(
       (state) => `${jobs[state]} ${state}`,
     );
     if (!jobs.isComplete) counts.push('perhaps some that could not be counted');

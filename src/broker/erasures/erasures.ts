@@ -1,5 +1,5 @@
 import { nextTurn } from '../../env/abortable.ts';
-import type { Timers } from '../../env/ports.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
 import { offsetOf, pointerTo } from '../../log/derived/keys/entries.ts';
 import {
   activeStandby,
@@ -21,6 +21,7 @@ import type {
 } from '../../rpc/generated/varve/internal/v1/erasure.ts';
 import { erasurePeerMethods, type PeerDeps, Peers } from '../peers/peer-services.ts';
 import { walkLog } from '../queues/record-walk.ts';
+import { ErasingJobs } from './erasing-jobs.ts';
 
 const KEYS_AT_A_TIME = 1_000;
 
@@ -35,6 +36,7 @@ export interface Copy extends KeyedRecord {
 }
 
 export interface ErasuresDeps extends PeerDeps {
+  readonly clock: Clock;
   readonly timers: Timers;
   readonly replicas: Pick<ReplicaManager, 'image' | 'partition'>;
   /** @throws ApiError */
@@ -57,10 +59,12 @@ export class Erasures {
   /** What this broker does for others. */
   readonly service: ErasureService;
   readonly peers: Peers<ErasureService>;
+  readonly erasingJobs: ErasingJobs;
   readonly #deps: ErasuresDeps;
 
   constructor(deps: ErasuresDeps) {
     this.#deps = deps;
+    this.erasingJobs = new ErasingJobs(deps.clock);
     this.service = {
       findMarkers: (request) => this.#findMarkers(request),
       findRemoved: async (request) => ({ offsets: await this.#findRemoved(request) }),

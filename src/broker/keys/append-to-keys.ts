@@ -28,13 +28,14 @@ export interface AppendDeps extends KeyDeps {
 
 /** A further condition of an append, which may take time to decide. */
 export interface AppendGuard {
+  readonly keys: readonly Uint8Array[];
   /**
    * Returns undefined to let the append happen at once, or a promise after which it is asked again.
    *
-   * @param newest the newest record of the append's first key, committed or not
+   * @param newest the newest record of each of `keys`, committed or not
    * @throws ApiError to refuse the append
    */
-  check(keyed: KeyedPartition, newest: Pointer): Promise<void> | undefined;
+  check(keyed: KeyedPartition, newest: readonly Pointer[]): Promise<void> | undefined;
 }
 
 /** An append has failed its conditions if `conflicts` is not empty. */
@@ -71,7 +72,7 @@ export async function appendToKeys(
       tables ??= await keyed.tables();
       const hashes = conditions.map(({ key }) => tables.hashOfKey(key));
       for (const { key } of idKeys) hashes.push(tables.hashOfId(tables.hashOfKey(key), id!));
-      if (guard !== undefined) hashes.push(tables.hashOfKey(records[0]!.key));
+      if (guard !== undefined) for (const key of guard.keys) hashes.push(tables.hashOfKey(key));
       const newest = tables.newestAtHand(hashes) ?? (await tables.lookUp(hashes))();
       // From here to the append nothing waits, so no other record can come between.
       if (newest === undefined || keyed.currentTables !== tables) continue;
@@ -104,7 +105,7 @@ export async function appendToKeys(
       }
       const isMet = conditions.every(({ version }, at) => version === keyed.versionOf(newest[at]));
       if (!isMet) return await conflicting(keyed, append, newest);
-      const checking = guard?.check(keyed, newest.at(-1)!);
+      const checking = guard?.check(keyed, newest.slice(-guard.keys.length));
       if (checking !== undefined) {
         await checking;
         continue;

@@ -1,6 +1,8 @@
 import { CorruptError } from '../../codec/reader.ts';
 import type { Refusal } from '../../model/refusal.ts';
-import { ERASE_HEADER, markersIn } from '../../records/erase-marker.ts';
+import { ERASE_HEADER, isEraseMarker, markersIn } from '../../records/erase-marker.ts';
+import { RecordCursor } from '../../records/record-cursor.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { refusalOfCorrupt, splitBatches } from '../../records/validate-batch.ts';
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 
@@ -35,10 +37,49 @@ export function erasureOfBatches(records: Uint8Array): Erasure | Refusal | undef
 
 export function erasureOfRecords(records: readonly KeyRecord[]): Erasure | undefined {
   let erasure: Erasure | undefined;
-  for (const { key, value, headers } of records)
-    if (value === undefined && headers.some((header) => header.key === ERASE_HEADER))
-      erasure = withKey(key, erasure);
+  for (const record of records) if (isMarker(record)) erasure = withKey(record.key, erasure);
   return erasure;
+}
+
+const isMarker = ({ value, headers }: KeyRecord): boolean =>
+  value === undefined && headers.some((header) => header.key === ERASE_HEADER);
+
+/** The keys that the markers of one write erase. */
+export class ErasedKeys {
+  /** Whether a marker follows an event of its key within the write. */
+  hasOwnEvents = false;
+  readonly #erased = new Set<string>();
+  readonly #written = new Set<string>();
+
+  static ofRecords(records: readonly KeyRecord[]): ErasedKeys {
+    const erased = new ErasedKeys();
+    for (const record of records) erased.#add(record.key, isMarker(record));
+    return erased;
+  }
+
+  static ofBatches(records: Uint8Array): ErasedKeys {
+    const erased = new ErasedKeys();
+    try {
+      for (const batch of splitBatches(records)) {
+        const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
+        while (cursor.advance()) if (cursor.hasKey) erased.#add(cursor.key!, isEraseMarker(cursor));
+      }
+    } catch (error) {
+      // The log refuses such a batch, and says what is wrong with it.
+      if (!(error instanceof CorruptError)) throw error;
+    }
+    return erased;
+  }
+
+  get keys(): Uint8Array[] {
+    return Array.from(this.#erased, (text) => Buffer.from(text, 'latin1'));
+  }
+
+  #add(key: Uint8Array, isMarker: boolean): void {
+    const text = Buffer.from(key).toString('latin1');
+    this.hasOwnEvents ||= isMarker && this.#written.has(text);
+    (isMarker ? this.#erased : this.#written).add(text);
+  }
 }
 
 function withKey(key: Uint8Array, erasure: Erasure = { markers: 0, keys: [] }): Erasure {

@@ -1,4 +1,4 @@
-import { hasEvents } from '../../log/topic-config.ts';
+import { hasEvents, type TopicLogConfig } from '../../log/topic-config.ts';
 import { Errors } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
@@ -9,6 +9,8 @@ import { findMisplacedKey } from './misplaced-keys.ts';
 /** Decides about the erase markers in the batches for an event store, and hears how they end. */
 export interface EraseGuard {
   refusal(topic: string): Refusal | undefined;
+  /** What the markers must wait for, so that they drop no unfinished job. */
+  waitOf(place: TopicPartition, records: Uint8Array): Verdict['wait'];
   record(place: TopicPartition, erasure: Erasure, result: unknown): void;
 }
 
@@ -20,6 +22,7 @@ export const NO_ERASING: EraseGuard = {
     error: Errors.INVALID_RECORD,
     detail: `the record is an erase marker, and ${topic} is an event store; use an ordinary topic`,
   }),
+  waitOf: () => undefined,
   record() {},
 };
 
@@ -31,16 +34,25 @@ export const keyedWrites =
       findMisplacedKey(records, place.partition, partitionCount) ??
       (isTransactional ? noTransactions(place.topic) : null);
     return refusal === null && hasEvents(log.config)
-      ? checkMarkers(place, records, guard)
+      ? checkMarkers(place, log.config, records, guard)
       : { refusal };
   };
 
-function checkMarkers(place: TopicPartition, records: Uint8Array, guard: EraseGuard): Verdict {
+function checkMarkers(
+  place: TopicPartition,
+  { allowedWrites }: TopicLogConfig,
+  records: Uint8Array,
+  guard: EraseGuard,
+): Verdict {
   const erasure = erasureOfBatches(records);
   if (erasure === undefined) return { refusal: null };
   if ('error' in erasure) return { refusal: erasure };
+  const refusal = guard.refusal(place.topic) ?? null;
+  // The log refuses the others, which need not wait for that.
+  const isWelcome = refusal === null && allowedWrites !== 'appends' && allowedWrites !== 'none';
   return {
-    refusal: guard.refusal(place.topic) ?? null,
+    refusal,
+    wait: isWelcome ? guard.waitOf(place, records) : undefined,
     onFinished: (result) => guard.record(place, erasure, result),
   };
 }

@@ -38,6 +38,8 @@ export class CompressionQueue {
   readonly #slices: TimeSlices;
   /** Resolves when the partition's last queued write is done. */
   readonly #tails = new Map<Partition, Promise<void>>();
+  /** Resolves when a write that has left the queue, but still waits, is done. */
+  readonly #holds = new Map<Partition, Promise<void>>();
   /** At most one for each partition, so partitions take turns. */
   readonly #waiting: (() => void)[] = [];
   #running = 0;
@@ -51,9 +53,18 @@ export class CompressionQueue {
   // Hot path: other topics pay a look at the first batch's headers.
   mustQueue(partition: Partition, records: Uint8Array): boolean {
     if (this.#tails.size > 0 && this.#tails.has(partition)) return true;
+    if (this.#holds.size > 0 && this.#holds.has(partition)) return true;
     const codec = targetCodec(partition.log.config, records);
     if (codec === undefined) return false;
     return unlessCorrupt(() => splitBatches(records))?.some(isNot(codec)) ?? false;
+  }
+
+  /** Keeps the later writes of a partition behind one that waits. `done` must not reject. */
+  hold(partition: Partition, done: Promise<void>): void {
+    this.#holds.set(
+      partition,
+      done.finally(() => this.#holds.delete(partition)),
+    );
   }
 
   /**
@@ -71,6 +82,7 @@ export class CompressionQueue {
     const done = Promise.withResolvers<void>();
     this.#tails.set(partition, done.promise);
     await previous;
+    if (this.#holds.has(partition)) await this.#holds.get(partition);
     if (this.#running < MAX_RUNNING) this.#running++;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
     try {

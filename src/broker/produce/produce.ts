@@ -161,19 +161,20 @@ export class Produce {
   }
 
   /**
-   * The five stages of an item. A stage either passes it on, or ends it with `#finish`. Only the
-   * conversion and the admission may wait, so a plain item is appended within this call.
+   * The five stages of an item. A stage either passes it on, or ends it with `#finish`. The
+   * conversion, the check and the admission may wait, but a plain item is appended within this call.
    */
   // Hot path: per item one lookup, one append and one waiter.
   #process(item: ProduceItem, pending: Pending): void {
     const partition = this.#find(item, pending);
     if (partition === undefined) return;
-    this.#convert(partition, item, pending, (records) => {
-      if (!this.#check(partition, records, pending)) return;
-      this.#admit(partition, records, pending, (origin) =>
-        this.#append(partition, records, origin, pending),
-      );
-    });
+    this.#convert(partition, item, pending, (records) =>
+      this.#check(partition, records, pending, () =>
+        this.#admit(partition, records, pending, (origin) =>
+          this.#append(partition, records, origin, pending),
+        ),
+      ),
+    );
   }
 
   /** Finds the partition, which this broker must lead. */
@@ -227,15 +228,26 @@ export class Produce {
   }
 
   /** Applies the `WritePolicy` of the topic's kind. */
-  #check(partition: Partition, records: Uint8Array, pending: Pending): boolean {
-    const { policyOf, options } = pending.request;
+  #check(partition: Partition, records: Uint8Array, pending: Pending, next: () => void): void {
+    const { policyOf, options, response } = pending.request;
     const policy = policyOf(partition);
-    if (policy === undefined) return true;
+    if (policy === undefined) {
+      next();
+      return;
+    }
     const isTransactional = (options.transaction && firstOfProducer(records))?.isTransactional;
-    const { refusal, onFinished } = policy(partition, records, isTransactional === true);
+    const { refusal, wait, onFinished } = policy(partition, records, isTransactional === true);
     pending.onFinished = onFinished;
     if (refusal !== null) this.#refuse(pending, refusal);
-    return refusal === null;
+    else if (wait === undefined) next();
+    else {
+      const waited = wait(next).catch((error: unknown) =>
+        error instanceof ApiError
+          ? this.#refuse(pending, { error: error.error, detail: error.message })
+          : response.reject(error),
+      );
+      this.#deps.compression.hold(partition, waited);
+    }
   }
 
   /** Lets transactional batches wait for their coordinator. */

@@ -11,6 +11,11 @@ export type WritePolicy = (
 export interface Verdict {
   /** Null if the batches may be appended. */
   readonly refusal: Refusal | null;
+  /**
+   * A further check, which takes time. It calls `append` at the moment when the batches may be
+   * appended, or rejects with `ApiError`.
+   */
+  readonly wait?: ((append: () => void) => Promise<void>) | undefined;
   /** Hears the result of the batches, also that of the refusal. It must not keep the records. */
   readonly onFinished?: (result: unknown) => void;
 }

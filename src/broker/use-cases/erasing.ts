@@ -1,10 +1,17 @@
+import { ApiError, Errors, UNFINISHED_JOBS } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import { errorOf, type Refusal } from '../../model/refusal.ts';
 import { recordChanges } from '../access/changes.ts';
-import type { Erasure } from '../keys/erasure.ts';
+import { JobGuard, type MarkerWrite } from '../erasures/job-guard.ts';
+import { ErasedKeys, type Erasure } from '../keys/erasure.ts';
+import { KeyedPartition } from '../keys/keyed-partition.ts';
 import type { EraseGuard } from '../keys/keyed-writes.ts';
-import { onTopic } from './rights.ts';
+import type { Verdict } from '../produce/write-policy.ts';
+import { onGroup, onTopic } from './rights.ts';
 import { type Context, isAudited, refusalOf } from './use-case.ts';
+
+/** More than the search for jobs takes. */
+const CHECK_MS = 5_000;
 
 /** Checks and audits the erase markers of a caller. Write alone only adds to a history. */
 export class Erasing implements EraseGuard {
@@ -20,6 +27,29 @@ export class Erasing implements EraseGuard {
     return {
       error: refusal.error,
       detail: `an erase marker needs Write and Read: ${refusal.detail}`,
+    };
+  }
+
+  guardOf(write: MarkerWrite, erased: ErasedKeys): JobGuard {
+    const { access, caller } = this.#context;
+    return new JobGuard(this.#context, write, erased, (queue) =>
+      access.shows(caller, onGroup('Describe', queue)),
+    );
+  }
+
+  waitOf(place: TopicPartition, records: Uint8Array): Verdict['wait'] {
+    const guard = this.guardOf(place, ErasedKeys.ofBatches(records));
+    if (!guard.mayRefuse) return undefined;
+    return async (append) => {
+      try {
+        const keyed = new KeyedPartition(this.#context, { ...place, topicId: '' }, [], CHECK_MS);
+        await whenAllowed(keyed, guard, append);
+      } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        // A producer waits by repeating, which each one does after this error.
+        const isWait = error.error === UNFINISHED_JOBS || error.error.retriable;
+        throw isWait ? new ApiError(Errors.NOT_ENOUGH_REPLICAS, error.message) : error;
+      }
     };
   }
 
@@ -47,5 +77,21 @@ export class Erasing implements EraseGuard {
       this.record(place, erasure, error);
       throw error;
     }
+  }
+}
+
+/** Nothing waits between the last check and `append`, so no event can come between. */
+async function whenAllowed(
+  keyed: KeyedPartition,
+  guard: JobGuard,
+  append: () => void,
+): Promise<void> {
+  for (;;) {
+    const tables = await keyed.tables();
+    const newest = (await tables.lookUp(guard.keys.map((key) => tables.hashOfKey(key))))();
+    if (newest === undefined || keyed.currentTables !== tables) continue;
+    const checking = guard.check(keyed, newest);
+    if (checking === undefined) return append();
+    await checking;
   }
 }

@@ -1,13 +1,12 @@
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { KeyAppend, KeyRead } from '../../rpc/generated/varve/v1/key.ts';
-import { JobGuard } from '../erasures/job-guard.ts';
 import { type AppendResult, appendToKeys } from '../keys/append-to-keys.ts';
 import type { AppendTurn } from '../keys/append-turn.ts';
-import { erasureOfRecords } from '../keys/erasure.ts';
+import { ErasedKeys, erasureOfRecords } from '../keys/erasure.ts';
 import type { KeyWait } from '../keys/key-waits.ts';
 import { type ReadResult, readKey } from '../keys/read-key.ts';
 import { Erasing } from './erasing.ts';
-import { onGroup, onTopic } from './rights.ts';
+import { onTopic } from './rights.ts';
 import type { Context, UseCaseTable } from './use-case.ts';
 
 /** The use cases of topics with a key index. `key.proto` documents their fields. */
@@ -20,15 +19,12 @@ export interface KeyUseCases {
 const outcomeOf = ({ conflicts }: AppendResult) =>
   conflicts.length > 0 ? Errors.VERSION_CONFLICT : Errors.NONE;
 
-async function eraseKey(
+async function eraseKeys(
   context: Context,
   append: KeyAppend,
   turn?: AppendTurn,
 ): Promise<AppendResult> {
-  const { access, caller } = context;
-  const guard = new JobGuard(context, append, (queue) =>
-    access.shows(caller, onGroup('Describe', queue)),
-  );
+  const guard = new Erasing(context).guardOf(append, ErasedKeys.ofRecords(append.records));
   const result = await appendToKeys(context, append, guard, turn);
   return result.conflicts.length > 0 ? result : { ...result, erasedJobs: { queues: guard.report } };
 }
@@ -46,19 +42,19 @@ export const keyUseCases: UseCaseTable<KeyUseCases> = {
       const kind =
         erasure && context.replicas.partition(append.topic, append.partition)?.log.config.keyIndex;
       const erases = erasure !== undefined && kind !== 'table' && kind !== 'lookup';
-      const isOneMarker = erases && append.records.length === 1;
-      if (append.ifFinished && !isOneMarker)
+      if (append.ifFinished && !erases)
         throw new ApiError(
           Errors.INVALID_REQUEST,
-          'if_finished needs an append whose only record is an erase marker',
+          'if_finished needs an append with an erase marker',
         );
-      const write = () =>
-        isOneMarker
-          ? eraseKey(context, append, turn)
-          : appendToKeys(context, append, undefined, turn);
       const result = await (erases
-        ? new Erasing(context).run(append, erasure, write, outcomeOf)
-        : write());
+        ? new Erasing(context).run(
+            append,
+            erasure,
+            () => eraseKeys(context, append, turn),
+            outcomeOf,
+          )
+        : appendToKeys(context, append, undefined, turn));
       context.meters.keyAppended(result);
       return result;
     },

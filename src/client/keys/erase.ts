@@ -1,6 +1,7 @@
 import { delay } from '../../env/abortable.ts';
 import { currentScopes } from '../../env/async-scopes.ts';
-import { NOT_ERASED, unfinishedText } from '../../model/unfinished-jobs.ts';
+import { UNFINISHED_JOBS } from '../../model/errors.ts';
+import { unfinishedText } from '../../model/unfinished-jobs.ts';
 import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import type { CallingJob } from '../../rpc/generated/varve/v1/key.ts';
 import type { CallOptions } from '../api/calls.ts';
@@ -42,7 +43,7 @@ async function appendMarker(
     try {
       return await Append.run(topic, [{ ...change, values: [undefined] }], marking);
     } catch (error) {
-      const hasJobs = VarveError.is(error) && error.message.includes(NOT_ERASED);
+      const hasJobs = VarveError.is(error) && error.reason === UNFINISHED_JOBS.reason;
       if (!hasJobs || clock.monotonicMs() + pauseMs >= endMs) throw error;
     }
     await delay(pauseMs, timers, call.signal);

@@ -1,6 +1,9 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
+import { nodeCaller } from '../../../../src/model/caller.ts';
+import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
 import { fail, hang } from '../../../support/queue-world.ts';
 import { securedWorld } from '../../../support/secured-world.ts';
+import { item } from '../broker-world.ts';
 import { erasureWorld } from './erasure-world.ts';
 
 const jobs = (counts: object) => [
@@ -130,4 +133,88 @@ test('the job that erases its own key does not count, but another one of the key
   );
   await world.pass(4_000);
   expect(outcomes).toEqual({ a: 'erased', b: expect.stringContaining(': 1 running in queue q') });
+});
+
+test('the workers of two queues that both erase a key do not wait for each other', async () => {
+  const world = await erasureWorld();
+  await world.run(world.admin.createQueue('r', { topics: ['s'] }));
+  await world.append('a', 'close');
+  const erased: string[] = [];
+  for (const name of ['q', 'r'])
+    void world.client.queue(name).run(async ({ value }) => {
+      if (value !== null) await world.client.eventStore('s').erase('a');
+      if (value !== null) erased.push(name);
+    });
+  await world.pass(5_000);
+  expect(erased.sort()).toEqual(['q', 'r']);
+});
+
+describe('a marker beside other records', () => {
+  const event = (key: string) => ({ topic: 's', key, value: 'x' });
+  const marker = (key: string) => ({ ...event(key), value: null, headers: { 'varve-erase': '' } });
+
+  async function producerWorld() {
+    const world = await erasureWorld();
+    await world.run(world.admin.alterConfigs([{ name: 's', set: { 'allowed.writes': 'all' } }]));
+    await world.pass(100);
+    return { ...world, producer: world.client.producer({ key: 'string', value: 'string' }) };
+  }
+
+  test('of a plain producer waits for the jobs of its key, and keeps its order', async () => {
+    const { producer, ...world } = await producerWorld();
+    await world.append('a', 'debit');
+    const sent = [producer.sendBatch([event('b'), marker('c'), marker('a')])];
+    await world.pass(20);
+    sent.push(producer.sendBatch([event('a')]));
+    await world.pass(5_000);
+    expect(await world.cluster.values('s')).toEqual(['"debit"']);
+    const values: unknown[] = [];
+    void world.client.queue('q', { value: 'string' }).run(({ value }) => void values.push(value));
+    await world.run(Promise.all(sent));
+    expect(values[0]).toBe('"debit"');
+    expect(await world.cluster.values('s')).toEqual(['"debit"', 'x', null, null, 'x']);
+  });
+
+  test('must not erase an event of its own batch while a queue reads the store', async () => {
+    const { producer, ...world } = await producerWorld();
+    const send = () => producer.sendBatch([event('a'), marker('a')]);
+    expect((await world.failure(send())).code).toBe('POLICY_VIOLATION');
+    await world.run(world.admin.deleteQueue('q'));
+    await world.run(send());
+  });
+
+  test('in an append is refused, unless it may drop the jobs', async () => {
+    const world = await erasureWorld();
+    await world.append('a', 'debit');
+    const broker = world.cluster.servers.node(1).server.broker.api.as(nodeCaller);
+    const append = (keys: string[], more = {}) =>
+      broker.appendToKeys({
+        ...{ topic: 's', topicId: '', partition: 0, id: '', conditions: [], timeoutMs: 0, ...more },
+        records: [
+          { key: Buffer.from('b'), value: Buffer.from('x'), headers: [] },
+          ...keys.map((key) => ({ key: Buffer.from(key), headers: [{ key: 'varve-erase' }] })),
+        ],
+      });
+    await expect(world.run(append(['c', 'a']))).rejects.toThrow('1 waiting in queue q');
+    await expect(world.run(append(['b']))).rejects.toThrow('same write');
+    await world.run(append(['c']));
+    const { erasedJobs } = await world.run(append(['a', 'b'], { ifFinished: false }));
+    expect(erasedJobs.queues).toEqual(jobs({ waiting: 2, isComplete: false }));
+  });
+});
+
+test('a batch without a sequence does not overtake a marker whose jobs are being counted', async () => {
+  const world = await erasureWorld({ filter: { key: 'other' } });
+  await world.run(world.admin.alterConfigs([{ name: 's', set: { 'allowed.writes': 'all' } }]));
+  await world.append('a', 'old');
+  const broker = world.cluster.servers.node(1).server.broker.api.as(nodeCaller);
+  const produce = (record: object) => {
+    const builder = new BatchBuilder({ compression: 0 });
+    builder.append({ key: Buffer.from('a'), timestampMs: 1, ...record });
+    const items = [item('s', 0, builder.build().slice())];
+    return broker.produce(items, { acks: 'all', timeoutMs: 5_000 });
+  };
+  const marker = { value: null, headers: [{ key: 'varve-erase', value: null }] };
+  await world.run(Promise.all([produce(marker), produce({ value: Buffer.from('new') })]));
+  expect(await world.cluster.values('s')).toEqual(['"old"', null, 'new']);
 });

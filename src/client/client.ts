@@ -1,5 +1,5 @@
 import type { TlsOptions, Transport } from '../rpc/transport.ts';
-import { type Logger, silentLogger } from '../telemetry/logger.ts';
+import { silentLogger } from '../telemetry/logger.ts';
 import { createAdmin } from './admin/admin.ts';
 import { AdminCalls } from './admin/admin-calls.ts';
 import { QueueAdmin } from './admin/queue-admin.ts';
@@ -52,6 +52,7 @@ import { Requester } from './request/requester.ts';
 import { RunningPipeline } from './transaction/pipeline.ts';
 import type { AnyPipelineOptions } from './transaction/pipeline-options.ts';
 import { isInTransactionOf, TransactionalProducer } from './transaction/transactional-producer.ts';
+import type { ClientLogger } from './warnings.ts';
 
 /** The environment and the transport that a client runs on. */
 export interface ClientPorts {
@@ -83,7 +84,7 @@ class Client implements api.Client {
   readonly #env: ClientEnv;
   readonly #channels: BrokerChannels;
   readonly #metadata: ClusterMetadata;
-  readonly #logger: Logger;
+  readonly #logger: ClientLogger;
   readonly #limits: ProducerLimits;
   readonly #leaders: LeaderCalls;
   readonly #admin: Admin;
@@ -112,7 +113,7 @@ class Client implements api.Client {
   constructor(
     limits: ProducerLimits,
     env: ClientEnv,
-    deps: { channels: BrokerChannels; metadata: ClusterMetadata; logger: Logger },
+    deps: { channels: BrokerChannels; metadata: ClusterMetadata; logger: ClientLogger },
   ) {
     this.#limits = limits;
     this.#env = env;

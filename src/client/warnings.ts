@@ -1,8 +1,19 @@
+import type { Warning } from '../model/client-warnings.ts';
 import { printable, printableBlock } from '../model/printable.ts';
 import { stackTraceOf } from '../model/stack-trace.ts';
 import type { RetentionHold } from '../rpc/generated/varve/v1/admin.ts';
 import { type LogFields, type Logger, silentLogger } from '../telemetry/logger.ts';
 import { VarveError } from './errors.ts';
+
+/** The application's logger, as the client may use it: only for warnings that the manual lists. */
+export interface ClientLogger extends Pick<Logger, 'debug' | 'info'> {
+  warn(fields: LogFields, message: Warning): void;
+  error(fields: LogFields, message: Warning): void;
+  child(bindings: LogFields): ClientLogger;
+}
+
+/** A warning that a node has worded. One of a later release may not be listed. */
+export const ofNode = (text: string): Warning => text as Warning;
 
 export const LEADERLESS_WARNING = 'partitions without a leader are read as soon as they have one';
 
@@ -25,7 +36,7 @@ export function warningLogger(write: (line: string, detail?: string) => void): L
   return logger;
 }
 
-export const endOfHoldText = ({ queue, topic }: RetentionHold): string =>
+export const endOfHoldText = ({ queue, topic }: RetentionHold): Warning =>
   `queue ${queue} loses the last user who may work on ${topic}, so retention may delete its unfinished jobs there`;
 
 /** An application may pass objects with ever new keys. */
@@ -35,12 +46,4 @@ const MAX_WARNINGS = 100;
 export function firstTimes(): (text: string) => boolean {
   const seen = new Set<string>();
   return (text) => seen.size < MAX_WARNINGS && seen.size < seen.add(text).size;
-}
-
-/** Warns once of each thing that readers of a topic will not get as it was given. */
-export function readBackWarnings(logger: Logger): (text: string, topic: string) => void {
-  const isNew = firstTimes();
-  return (text, topic) => {
-    if (isNew(`${topic} ${text}`)) logger.warn({ topic }, text);
-  };
 }

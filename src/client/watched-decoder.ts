@@ -1,8 +1,8 @@
 import type { Env } from '../env/ports.ts';
-import type { Logger } from '../telemetry/logger.ts';
 import { onceEvery } from '../telemetry/once-every.ts';
 import { handled, isPromise } from './is-promise.ts';
 import type { Decoder } from './serializer.ts';
+import type { ClientLogger } from './warnings.ts';
 
 export const SLOW_DECODE_MS = 10_000;
 export const SLOW_DECODE =
@@ -15,7 +15,7 @@ export const SLOW_DECODE =
 export function watchedDecoder(
   decode: Decoder,
   { clock, timers }: Pick<Env, 'clock' | 'timers'>,
-  logger: Logger,
+  logger: ClientLogger,
   subject: Record<string, string> = {},
 ): Decoder {
   const mayWarn = onceEvery(SLOW_DECODE_MS, clock);

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
 import type { Caller } from '../model/caller.ts';
+import type { Warning } from '../model/client-warnings.ts';
 import type { ApiError } from '../model/errors.ts';
 import type { MemoryPool } from '../model/memory-pool.ts';
 
@@ -42,7 +43,7 @@ export interface ConnectOptions {
   /** Keeps the receive window from growing with the round trip. A paused stream buffers all of it. */
   readonly hasFixedWindow?: boolean;
   /** Told of a lasting obstacle that callers would only retry against. */
-  readonly warn?: (text: string) => void;
+  readonly warn?: (text: Warning) => void;
 }
 
 /** What a client says about itself in each call. */

@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { QueueChanges, QueueRate, QueueSettings } from '../../client/main.ts';
+import { printable } from '../../model/printable.ts';
 import { planQueueChange } from '../../operations/queue-plan.ts';
 import { addAdminOptions } from '../arguments/declare.ts';
 import {
@@ -91,8 +92,9 @@ export function addQueueSettings(noun: Command, context: CommandContext): void {
       force,
       ...defined({ holdRetention }),
     };
+    const onWarning = (text: string): void => context.errors.tell(`warning: ${printable(text)}\n`);
     await withAdmin(context, options, async (admin, call) =>
-      resultOf(await admin.createQueue(name, spec, call), 'is ready'),
+      resultOf(await admin.createQueue(name, spec, { ...call, onWarning }), 'is ready'),
     );
   });
 

@@ -61,7 +61,7 @@ export function addReplay(program: Command, context: CommandContext): void {
     await withClient(context, options, async (client) => {
       await tellOffline(client, context, topic);
       if (options.untilEnd) {
-        // A replay catches up at an open transaction. This read waits until those of now have ended.
+        // A replay catches up at an open transaction. This read waits for those that are open.
         const { signal } = context;
         const end = client.consumer({ topics: [topic], from: 'latest', until: 'end', signal });
         for await (const _ of end) break;

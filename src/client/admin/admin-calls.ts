@@ -3,7 +3,6 @@ import type { TopicPartition } from '../../model/ids.ts';
 import { fromErrorMessage } from '../../rpc/error-message.ts';
 import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type { Method } from '../../rpc/method.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { OffsetQuery, PartitionOffset } from '../api/admin-records.ts';
 import type { HiddenOption, TopicDescription } from '../api/admin-topics.ts';
 import type { CallOptions, Outcome } from '../api/calls.ts';
@@ -13,6 +12,7 @@ import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
 import { argumentError, errorOfMessage, varveErrorOf } from '../errors.ts';
 import { onlyKnown, onlyKnownIfAny } from '../options.ts';
 import { Retry } from '../retry.ts';
+import type { ClientLogger } from '../warnings.ts';
 
 /** The topic queries of `Admin` that `GroupAdmin` uses. */
 export interface TopicQueries {
@@ -33,14 +33,14 @@ export class AdminCalls {
   readonly env: ClientEnv;
   readonly channels: BrokerChannels;
   readonly leaders: LeaderCalls;
-  readonly logger: Logger;
+  readonly logger: ClientLogger;
 
   constructor(
     timeoutMs: number,
     env: ClientEnv,
     channels: BrokerChannels,
     leaders: LeaderCalls,
-    logger: Logger,
+    logger: ClientLogger,
   ) {
     this.timeoutMs = timeoutMs;
     this.env = env;

@@ -1,8 +1,11 @@
+import type { Warning } from '../../model/client-warnings.ts';
 import type { Advice } from '../../model/problems.ts';
 import { utcText } from '../../model/quantities.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { keyedKind } from '../../model/topic-kinds.ts';
 import type { DeletedTopicListing } from '../../rpc/generated/varve/v1/admin.ts';
+
+type HistoryAdvice = Advice & { readonly cause: Warning };
 
 /**
  * A warning for the last deleted event store or table of each name. Applications decide by the
@@ -10,7 +13,7 @@ import type { DeletedTopicListing } from '../../rpc/generated/varve/v1/admin.ts'
  *
  * @param replaced deleted topics whose names are taken
  */
-export function historyAdvice(replaced: readonly DeletedTopicListing[]): Advice[] {
+export function historyAdvice(replaced: readonly DeletedTopicListing[]): HistoryAdvice[] {
   const stores = replaced.filter(({ keyIndex }) => keyIndex === 'events');
   const snapshots = new Set(stores.map(({ name }) => snapshotTableOf(name)));
   const keyed = replaced.filter(
@@ -21,12 +24,12 @@ export function historyAdvice(replaced: readonly DeletedTopicListing[]): Advice[
   return [...new Map(kept.map((topic) => [topic.name, topic])).values()].map(warningOf);
 }
 
-export const replacedHistories = (replaced: readonly DeletedTopicListing[]): string[] =>
+export const replacedHistories = (replaced: readonly DeletedTopicListing[]): Warning[] =>
   historyAdvice(replaced).map(
-    ({ cause, nextStep }) => `${cause}. ${nextStep[0]!.toUpperCase()}${nextStep.slice(1)}`,
+    ({ cause, nextStep }): Warning => `${cause}. ${nextStep[0]!.toUpperCase()}${nextStep.slice(1)}`,
   );
 
-function warningOf(topic: DeletedTopicListing): Advice {
+function warningOf(topic: DeletedTopicListing): HistoryAdvice {
   const { name, topicId, deletedAtMs, purgeAtMs } = topic;
   const deleted = `the ${name} that was deleted at ${utcText(deletedAtMs)}, which is kept until ${utcText(purgeAtMs)}`;
   const undelete = `varve topic undelete ${name} --id ${topicId}`;

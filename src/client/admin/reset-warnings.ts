@@ -1,3 +1,4 @@
+import type { Warning } from '../../model/client-warnings.ts';
 import { COPY_CUTOVER, COPY_SOURCE, parseCutover, sourcesAmong } from '../../model/cutover.ts';
 import type { Admin } from '../api/admin.ts';
 import type { ResetOffset } from '../api/admin-groups.ts';
@@ -11,7 +12,7 @@ export async function groupResetWarnings(
   admin: Admin,
   groupId: string,
   offsets: readonly ResetOffset[],
-): Promise<string[]> {
+): Promise<Warning[]> {
   const reset = Map.groupBy(offsets, ({ topic }) => topic);
   if (reset.size < 2) return [];
   const topics = (await orNothing(admin.describeTopics([...reset.keys()], BRIEFLY))) ?? [];
@@ -19,7 +20,7 @@ export async function groupResetWarnings(
   if (stores.length < 2) return [];
   const keys = [COPY_SOURCE, COPY_CUTOVER];
   const settings = (await orNothing(admin.describeConfigs(stores, { ...BRIEFLY, keys }))) ?? [];
-  return settings.flatMap(({ name, entries }) => {
+  return settings.flatMap(({ name, entries }): Warning | [] => {
     const [sourceId, cutover] = keys.map((key) => entries.find((one) => one.name === key)?.value);
     const source = sourcesAmong(topics, sourceId)[0]?.name;
     const ends = parseCutover(cutover)?.ends;

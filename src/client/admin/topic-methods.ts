@@ -1,3 +1,4 @@
+import type { Warning } from '../../model/client-warnings.ts';
 import { replicationFactorOf } from '../../model/replication-factor.ts';
 import { INHERITED_SETTINGS, snapshotTableOf } from '../../model/snapshot-table.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
@@ -13,6 +14,7 @@ import type {
 import type { CallOptions, Outcome } from '../api/calls.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { forceOf, onlyKnown, topicName } from '../options.ts';
+import { ofNode } from '../warnings.ts';
 import { type AdminCalls, asText, topicOutcome } from './admin-calls.ts';
 import { BRIEFLY, orNothing } from './briefly.ts';
 import { replacedHistories } from './replaced-histories.ts';
@@ -47,7 +49,7 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
     const change = { name, set: { [key]: 'true' } };
     const [changed] = (await orNothing(admin.alterConfigs([change], limits))) ?? [];
     if (changed !== undefined && changed.error === undefined) return;
-    const text = `${name} exists without ${key}, and this client could not set it; run "varve topic alter ${name} --config ${key}=true"`;
+    const text: Warning = `${name} exists without ${key}, and this client could not set it; run "varve topic alter ${name} --config ${key}=true"`;
     calls.logger.warn({}, text);
   }
 
@@ -110,7 +112,7 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
   }
 
   function warned<Response extends Dependants>(response: Response): Response {
-    if (response.warning !== undefined) calls.logger.warn({}, response.warning);
+    if (response.warning !== undefined) calls.logger.warn({}, ofNode(response.warning));
     return response;
   }
 

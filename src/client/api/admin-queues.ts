@@ -59,7 +59,10 @@ export interface QueueSpec {
 
 /** Options of `Admin.createQueue`. */
 export interface CreateQueueOptions extends CallOptions, ValidateOption {
-  /** Receives each warning instead of the log. With `validateOnly`, that previews them. */
+  /**
+   * Receives each warning instead of the log, and also what the queue keeps although the call
+   * differs: a topic, an altered setting or a newer filter. `validateOnly` previews them.
+   */
   readonly onWarning?: (warning: string) => void;
 }
 

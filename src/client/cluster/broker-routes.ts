@@ -1,4 +1,5 @@
 import type { Clock } from '../../env/ports.ts';
+import type { Warning } from '../../model/client-warnings.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
 import {
@@ -7,7 +8,7 @@ import {
   type TlsOptions,
   type Transport,
 } from '../../rpc/transport.ts';
-import type { Logger } from '../../telemetry/logger.ts';
+import type { ClientLogger } from '../warnings.ts';
 import { BalancedChannel } from './balanced-channel.ts';
 import { DirectChannel, LOAD_BALANCED_ADVICE } from './direct-channel.ts';
 
@@ -30,7 +31,7 @@ export interface BrokerRoutesSettings {
   /** All calls go to the bootstrap addresses. */
   readonly loadBalanced?: boolean | undefined;
   readonly host?: HostNode | undefined;
-  readonly logger?: Logger;
+  readonly logger?: ClientLogger;
 }
 
 interface Route {
@@ -155,7 +156,7 @@ export class BrokerRoutes {
       );
   }
 
-  #warn(fields: { readonly address: string }, text: string): void {
+  #warn(fields: { readonly address: string }, text: Warning): void {
     if (!this.#warned.has(text)) this.#settings.logger?.warn(fields, text);
     this.#warned.add(text);
   }

@@ -1,10 +1,10 @@
 import { MAX_CLIENT_ID } from '../../model/caller.ts';
 import type { CallHeaders, Channel, ConnectOptions, Transport } from '../../rpc/transport.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { ClientAuth, ClientOptions } from '../api/client.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { argumentError } from '../errors.ts';
 import { text } from '../options.ts';
+import type { ClientLogger } from '../warnings.ts';
 import { PasswordLogin } from './password-login.ts';
 import { TokenChannel } from './token-channel.ts';
 import { TokenSource } from './token-source.ts';
@@ -21,7 +21,7 @@ export interface LoginTransport extends Pick<Transport, 'connect'> {
 export function withLogin(
   transport: Pick<Transport, 'connect'>,
   { auth, loadPassword, clientId }: Pick<ClientOptions, 'auth' | 'loadPassword' | 'clientId'>,
-  { env, logger }: { readonly env: ClientEnv; readonly logger: Logger },
+  { env, logger }: { readonly env: ClientEnv; readonly logger: ClientLogger },
 ): LoginTransport {
   if (clientId !== undefined && text('clientId', clientId).length > MAX_CLIENT_ID)
     throw argumentError(`clientId must have at most ${MAX_CLIENT_ID} characters`);

@@ -2,10 +2,10 @@ import type { Timers } from '../../env/ports.ts';
 import { Renewable } from '../../env/renewable.ts';
 import { checkRenewal } from '../../rpc/check-renewal.ts';
 import type { TlsOptions } from '../../rpc/transport.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { ClientTls, ConnectOptions } from '../api/client.ts';
 import { argumentError } from '../errors.ts';
 import { onlyKnownIfAny } from '../options.ts';
+import type { ClientLogger } from '../warnings.ts';
 
 /** A connection waits this long for the function, and then uses the previous certificates. */
 const READ_TIMEOUT_MS = 5_000;
@@ -14,7 +14,7 @@ const READ_TIMEOUT_MS = 5_000;
 export async function clientTls(
   { tls: fixed, loadTls }: ConnectOptions,
   timers: Timers,
-  logger: Logger,
+  logger: ClientLogger,
 ): Promise<TlsOptions | undefined> {
   const pem = (tls: ClientTls): TlsOptions => {
     if (typeof tls !== 'object' && loadTls !== undefined)

@@ -3,8 +3,8 @@ import { Errors } from '../../model/errors.ts';
 import { rpcStatusOfError } from '../../rpc/error-message.ts';
 import { closingWith } from '../../rpc/stream-owner.ts';
 import { type Channel, RpcError, type RpcStatus } from '../../rpc/transport.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { ClientEnv } from '../client-env.ts';
+import type { ClientLogger } from '../warnings.ts';
 
 const READ_TIMEOUT_MS = 5_000;
 /** A password never changes in the cluster and in its file at once. They may differ for this long. */
@@ -18,12 +18,12 @@ const MIN_READ_INTERVAL_MS = 1_000;
 export class PasswordLogin {
   readonly #header: Renewable<string>;
   readonly #env: ClientEnv;
-  readonly #logger: Logger;
+  readonly #logger: ClientLogger;
   #hasWorked = false;
   #refused: { readonly sinceMs: number; readMs: number } | undefined;
 
   /** @param read returns the header `authorization` */
-  constructor(read: () => Promise<string>, env: ClientEnv, logger: Logger) {
+  constructor(read: () => Promise<string>, env: ClientEnv, logger: ClientLogger) {
     const onFailed = (err: unknown): void =>
       logger.warn({ err }, 'the password cannot be reloaded; the previous one stays in use');
     this.#header = new Renewable({ read, onFailed, timeoutMs: READ_TIMEOUT_MS }, env.timers);

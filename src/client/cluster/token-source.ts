@@ -3,9 +3,9 @@ import { unskippedMs } from '../../env/test-time.ts';
 import { Errors } from '../../model/errors.ts';
 import { rpcStatusOfError } from '../../rpc/error-message.ts';
 import { RpcError } from '../../rpc/transport.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { errorOfCall } from '../errors.ts';
+import type { ClientLogger } from '../warnings.ts';
 
 /** A token, and what brokers have said of it. */
 export class Token {
@@ -44,7 +44,7 @@ const LEEWAY_MS = 30_000;
 export class TokenSource {
   readonly #give: () => string | Promise<string>;
   readonly #env: ClientEnv;
-  readonly #logger: Logger;
+  readonly #logger: ClientLogger;
   readonly #listeners = new Set<() => void>();
   #current: Token | undefined;
   #asking: Promise<void> | undefined;
@@ -53,7 +53,7 @@ export class TokenSource {
   #hasWarned = false;
   #isClosed = false;
 
-  constructor(give: () => string | Promise<string>, env: ClientEnv, logger: Logger) {
+  constructor(give: () => string | Promise<string>, env: ClientEnv, logger: ClientLogger) {
     this.#give = give;
     this.#env = env;
     this.#logger = logger;

@@ -1,11 +1,12 @@
 import type { Backoff } from '../../env/backoff.ts';
-import type { Logger } from '../../telemetry/logger.ts';
+import type { Warning } from '../../model/client-warnings.ts';
 import { onceEvery } from '../../telemetry/once-every.ts';
 import type { RecordPlace } from '../api/records.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { milliseconds } from '../options.ts';
 import { Retry } from '../retry.ts';
 import { TransientFailure } from '../serializer.ts';
+import type { ClientLogger } from '../warnings.ts';
 import { SLOW_DECODE, SLOW_DECODE_MS } from '../watched-decoder.ts';
 
 /** The longest pause is also how long a reader that was stopped takes to notice. */
@@ -35,7 +36,7 @@ export interface Attempts<T> {
 export class DecodeRetries {
   readonly #timeoutMs: number;
   readonly #env: ClientEnv;
-  readonly #logger: Logger;
+  readonly #logger: ClientLogger;
   readonly #mayWarn: (message: string) => boolean;
   readonly #pending = new Set<Pending>();
   #isCheckDue = false;
@@ -46,7 +47,7 @@ export class DecodeRetries {
   constructor(
     { decodeRetryMs = 30_000 }: { readonly decodeRetryMs?: number },
     env: ClientEnv,
-    logger: Logger,
+    logger: ClientLogger,
   ) {
     this.#timeoutMs = milliseconds('decodeRetryMs', decodeRetryMs, 0);
     this.#env = env;
@@ -111,7 +112,7 @@ export class DecodeRetries {
     timer.unref();
   }
 
-  #warn(message: string, { topic, partition, offset }: RecordPlace, err?: unknown): void {
+  #warn(message: Warning, { topic, partition, offset }: RecordPlace, err?: unknown): void {
     if (this.#mayWarn(message)) this.#logger.warn({ err, topic, partition, offset }, message);
   }
 

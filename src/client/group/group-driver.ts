@@ -1,5 +1,6 @@
 import { type AsyncScope, currentScopes, runInScope } from '../../env/async-scopes.ts';
 import type { Timer } from '../../env/ports.ts';
+import type { Warning } from '../../model/client-warnings.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
 import type { GroupConsumerOptions } from '../api/group.ts';
@@ -454,7 +455,7 @@ export class GroupDriver {
     if (!isExpelled && !this.#isOutOfTime) this.#warn(err, 'offsets could not be stored');
   }
 
-  #warn(err: unknown, message: string): void {
+  #warn(err: unknown, message: Warning): void {
     this.#deps.logger.warn({ err, group: this.settings.session.group }, message);
   }
 }

@@ -13,13 +13,13 @@ import type {
 } from '../../rpc/generated/varve/v1/group.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
 import { RpcCode, type RpcStatus } from '../../rpc/transport.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import { SilenceWatch } from '../cluster/silence.ts';
 import { closedError, errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
+import type { ClientLogger } from '../warnings.ts';
 import { partitionKey } from './member-state.ts';
 
 export interface GroupSessionSettings {
@@ -37,7 +37,7 @@ export interface GroupSessionSettings {
 
 export interface GroupSessionDeps {
   readonly channels: BrokerChannels;
-  readonly logger: Logger;
+  readonly logger: ClientLogger;
 }
 
 export interface GroupSessionEvents {

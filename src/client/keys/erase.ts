@@ -1,5 +1,6 @@
 import { delay } from '../../env/abortable.ts';
 import { currentScopes } from '../../env/async-scopes.ts';
+import type { Warning } from '../../model/client-warnings.ts';
 import { UNFINISHED_JOBS } from '../../model/errors.ts';
 import { unfinishedText } from '../../model/unfinished-jobs.ts';
 import { ERASE_HEADER } from '../../records/erase-marker.ts';
@@ -61,7 +62,7 @@ export async function eraseKey(
   change: Erasure,
   call: CallOptions,
   waitMs: number,
-  warn: (text: string) => void,
+  warn: (text: Warning) => void,
 ): Promise<Erased> {
   let outcome: AppendOutcome | undefined;
   try {

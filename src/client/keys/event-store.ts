@@ -1,3 +1,4 @@
+import type { Warning } from '../../model/client-warnings.ts';
 import type { EntityDefinition } from '../api/entity.ts';
 import type * as api from '../api/event-store.ts';
 import type {
@@ -151,7 +152,7 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     const change = { key: encoded, expected: checkedExpected(expected), ifFinished, callingJob };
     const waitMs = call.timeoutMs ?? client.deps.limits.requestTimeoutMs;
     // The key stays out of the log, which no erasure reaches.
-    const warn = (text: string) => client.deps.logger.warn({ topic: name }, text);
+    const warn = (text: Warning) => client.deps.logger.warn({ topic: name }, text);
     return await client.task(() => eraseKey(this.#topic, change, call, waitMs, warn));
   }
 

@@ -1,5 +1,5 @@
 import { orAbort } from '../../env/abortable.ts';
-import type { Logger } from '../../telemetry/logger.ts';
+import type { Warning } from '../../model/client-warnings.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
@@ -10,7 +10,8 @@ import { argumentError, closedError } from '../errors.ts';
 import { milliseconds } from '../options.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
 import { Slots } from '../slots.ts';
-import { readBackWarnings } from '../warnings.ts';
+import type { ClientLogger } from '../warnings.ts';
+import { firstTimes } from '../warnings.ts';
 import { AppendList } from './append-list.ts';
 import { KeyRouter } from './key-router.ts';
 import { KeyedMutex } from './keyed-mutex.ts';
@@ -28,7 +29,7 @@ export interface KeyDeps {
   readonly env: ClientEnv;
   readonly channels: BrokerChannels;
   readonly metadata: ClusterMetadata;
-  readonly logger: Logger;
+  readonly logger: ClientLogger;
   readonly yielder: EventLoopYielder;
   readonly limits: ProducerLimits;
 }
@@ -39,7 +40,7 @@ export interface KeyDeps {
 export class KeyClient {
   readonly deps: KeyDeps;
   readonly router: KeyRouter;
-  readonly warnOnce: (text: string, topic: string) => void;
+  readonly warnOnce: (text: Warning, topic: string) => void;
   readonly appendMutex: KeyedMutex = new KeyedMutex();
   readonly commandMutex: KeyedMutex = new KeyedMutex();
   /** The `apply` whose states are the snapshots of a topic, name, schema and hash. */
@@ -59,7 +60,10 @@ export class KeyClient {
 
   constructor(deps: KeyDeps) {
     this.deps = deps;
-    this.warnOnce = readBackWarnings(deps.logger);
+    const isNew = firstTimes();
+    this.warnOnce = (text, topic) => {
+      if (isNew(`${topic} ${text}`)) deps.logger.warn({ topic }, text);
+    };
     this.router = new KeyRouter(deps.env, deps.channels, deps.metadata, deps.limits.maxBatchBytes);
   }
 

@@ -1,5 +1,6 @@
 import { inspect } from 'node:util';
 import { murmur2 } from '../../codec/murmur2.ts';
+import type { Warning } from '../../model/client-warnings.ts';
 import { EMPTY_SNAPSHOT, snapshotTableOf } from '../../model/snapshot-table.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
@@ -170,7 +171,7 @@ export class Snapshots {
     return found?.schema === this.#schema && found.hash === this.#hash;
   }
 
-  #warn(err: unknown, message: string): void {
+  #warn(err: unknown, message: Warning): void {
     const { client, name } = this.#table;
     const { code } = Object(err);
     if (client.isClosed || this.#warned.has(code)) return;

@@ -1,6 +1,5 @@
 import type { NewRecord } from '../../records/record.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { Scheduled } from '../api/producer.ts';
 import type { RecordMetadata } from '../api/records.ts';
 import type { ClientEnv } from '../client-env.ts';
@@ -11,6 +10,7 @@ import { every } from '../every.ts';
 import { andThen } from '../is-promise.ts';
 import { KeyRouter } from '../keys/key-router.ts';
 import { topicName } from '../options.ts';
+import type { ClientLogger } from '../warnings.ts';
 import { Admission, WHOLE_BATCH } from './admission.ts';
 import { DeduplicatedRecord, deduplicationIdOf } from './deduplicated-record.ts';
 import { ProducerBatch, type ProducerIdentity } from './producer-batch.ts';
@@ -45,7 +45,7 @@ export interface ProducerHost {
 export interface ProducerDeps {
   readonly channels: BrokerChannels;
   readonly metadata: ClusterMetadata;
-  readonly logger: Logger;
+  readonly logger: ClientLogger;
   readonly limits: ProducerLimits;
   readonly host?: ProducerHost;
   readonly onClosed: () => void;

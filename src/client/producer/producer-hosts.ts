@@ -1,5 +1,5 @@
 import type { Clock } from '../../env/ports.ts';
-import type { Logger } from '../../telemetry/logger.ts';
+import type { ClientLogger } from '../warnings.ts';
 import type { ProducerHost } from './outbox.ts';
 
 /** So many idle producers of a client keep their streams, in case they send again soon. */
@@ -12,13 +12,13 @@ const TOO_MANY = { count: 200, ms: 600_000 };
 /** Keeps a program that makes a producer for each request from using up the brokers' streams. */
 export class ProducerHosts {
   readonly #clock: Clock;
-  readonly #logger: Logger;
+  readonly #logger: ClientLogger;
   /** The one that has been idle longest comes first. */
   readonly #idle = new Set<() => void>();
   readonly #returned = new Set<() => void>();
   #made = { count: 0, sinceMs: Number.NEGATIVE_INFINITY };
 
-  constructor(clock: Clock, logger: Logger) {
+  constructor(clock: Clock, logger: ClientLogger) {
     this.#clock = clock;
     this.#logger = logger;
   }

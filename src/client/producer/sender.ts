@@ -2,7 +2,6 @@ import type { Timer } from '../../env/ports.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { ProducedPartition } from '../../rpc/api/log-messages.ts';
 import type { RpcStatus } from '../../rpc/transport.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
@@ -11,6 +10,7 @@ import { REQUEST_WATCH_MS, type Watcher } from '../cluster/fence-watch.ts';
 import { LeaderFinder } from '../cluster/leader-finder.ts';
 import { SUSPECT_MS } from '../cluster/silence.ts';
 import { errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
+import type { ClientLogger } from '../warnings.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import {
   ProduceConnection,
@@ -45,7 +45,7 @@ export interface SenderDeps {
   readonly channels: BrokerChannels;
   readonly metadata: ClusterMetadata;
   readonly accumulator: RecordAccumulator;
-  readonly logger: Logger;
+  readonly logger: ClientLogger;
   /** A scan has found no records. */
   readonly onEmpty: () => void;
 }

@@ -1,15 +1,16 @@
 import type { Clock } from '../../env/ports.ts';
-import type { Logger } from '../../telemetry/logger.ts';
+import type { Warning } from '../../model/client-warnings.ts';
 import { onceEvery } from '../../telemetry/once-every.ts';
+import type { ClientLogger } from '../warnings.ts';
 import type { Delivery } from './delivery.ts';
 
 const BETWEEN_WARNINGS_MS = 10_000;
 
 /** Warns of failed attempts. After a bad deploy all jobs fail, so most are only counted. */
 export function failureWarnings(
-  logger: Logger,
+  logger: ClientLogger,
   clock: Clock,
-): (message: string, error: unknown, delivery: Delivery) => void {
+): (message: Warning, error: unknown, delivery: Delivery) => void {
   const mayWarn = onceEvery(BETWEEN_WARNINGS_MS, clock);
   let failures = 0;
   return (message, err, { job: { topic, partition, record, attempt } }) => {

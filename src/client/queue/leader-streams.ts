@@ -1,9 +1,9 @@
 import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';
 import type { VarveError } from '../errors.ts';
+import type { ClientLogger } from '../warnings.ts';
 import { Claims } from './claims.ts';
 import type { Delivery } from './delivery.ts';
 import { queueDirectoryOf } from './queue-directory.ts';
@@ -12,7 +12,7 @@ import { type StreamOwner, WorkStream } from './work-stream.ts';
 export interface WorkerDeps {
   readonly env: ClientEnv;
   readonly channels: BrokerChannels;
-  readonly logger: Logger;
+  readonly logger: ClientLogger;
   readonly yielder: EventLoopYielder;
 }
 

@@ -14,14 +14,7 @@ import { type ProjectionDeps, withVersion } from './projection.ts';
 import { checkpointsOf, MissedTombstones } from './replay.ts';
 import { StoredProgress } from './stored-progress.ts';
 import { withCauses } from './wrapped-errors.ts';
-import {
-  type Batch,
-  describeBatch,
-  NO_RECORDS,
-  Retry,
-  reportRefusal,
-  WriteRetries,
-} from './write-retries.ts';
+import { type Batch, NO_RECORDS, Retry, reportRefusal, WriteRetries } from './write-retries.ts';
 
 export type NamedOptions = NamedProjectionOptions<unknown, Serialization, Serialization>;
 
@@ -328,11 +321,7 @@ export class ElectedWriter {
       // A closed client, producer or view would fail all later records too.
       if (withCauses(err).some(isClosed)) throw err;
       if (options.onRefused === undefined || blamed.records.length === 0) return fail(err);
-      const stored = await commit((records, tx) => options.onRefused!(records, err, tx)).catch(
-        fail,
-      );
-      logger.warn({ err }, `the projection has skipped ${describeBatch(batch)}`);
-      return stored;
+      return await commit((records, tx) => options.onRefused!(records, err, tx)).catch(fail);
     } finally {
       this.#lastWriteMs = clock.monotonicMs() - startMs;
     }

@@ -1,7 +1,6 @@
 import { nextTurn } from '../../env/abortable.ts';
 import { currentScopes, runCommitting, runInScope } from '../../env/async-scopes.ts';
 import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { Admin } from '../api/admin.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type * as api from '../api/projection.ts';
@@ -17,6 +16,7 @@ import type { Election, ElectionSettings } from '../group/election.ts';
 import { handled, isPromise } from '../is-promise.ts';
 import { closeWith, milliseconds, onlyKnown } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
+import type { ClientLogger } from '../warnings.ts';
 import { Milestones } from './milestones.ts';
 import { RecordWaits } from './record-waits.ts';
 import { checkpointsOf, MissedTombstones, type Replay } from './replay.ts';
@@ -48,7 +48,7 @@ export interface ProjectionDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
-  readonly logger: Logger;
+  readonly logger: ClientLogger;
   readonly onClosed: () => void;
 }
 

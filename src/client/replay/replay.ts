@@ -1,7 +1,6 @@
 import type { Timer, Timers } from '../../env/ports.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { Admin } from '../api/admin.ts';
 import type { PartitionOffset } from '../api/admin-records.ts';
 import type { TopicDescription } from '../api/admin-topics.ts';
@@ -18,6 +17,7 @@ import { argumentError, closedError, VarveError } from '../errors.ts';
 import { loopGuard } from '../loop-guard.ts';
 import { oneOf, topicName } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
+import type { ClientLogger } from '../warnings.ts';
 import { TombstoneWatch } from './tombstone-watch.ts';
 
 /** One checkpoint for each topic. */
@@ -66,7 +66,7 @@ type Reading<K, V> = Pick<Consumer, 'position' | 'seek' | 'stop' | 'close' | 'do
 
 export interface ReplayDeps<K, V> {
   readonly admin: Admin;
-  readonly logger: Logger;
+  readonly logger: ClientLogger;
   readonly timers: Timers;
   /** Makes the consumer below the replay. */
   readonly consume: (

@@ -1,6 +1,6 @@
 import { orAbort } from '../../env/abortable.ts';
 import type { Timers } from '../../env/ports.ts';
-import type { Logger } from '../../telemetry/logger.ts';
+import type { ClientLogger } from '../warnings.ts';
 
 const WARN_AFTER_MS = 10_000;
 const WARNING =
@@ -10,7 +10,7 @@ const WARNING =
 export function awaitEnd(
   ended: Promise<void>,
   signal: AbortSignal | undefined,
-  { timers, logger }: { readonly timers: Timers; readonly logger: Logger },
+  { timers, logger }: { readonly timers: Timers; readonly logger: ClientLogger },
 ): Promise<void> {
   const timer = timers.after(WARN_AFTER_MS, () => logger.warn({}, WARNING));
   timer.unref();

@@ -1,4 +1,5 @@
 import { delay } from '../../env/abortable.ts';
+import type { Warning } from '../../model/client-warnings.ts';
 import type { Checkpoint } from '../api/replay.ts';
 import type { WriterDeps } from './database-feed.ts';
 import type { FencedStore } from './fenced-store.ts';
@@ -115,7 +116,7 @@ export class StoredProgress {
   }
 
   /** The active instance may have another database, version or topics. Then no wait would end. */
-  #obstacleIn(checkpoint: Checkpoint | undefined): string | undefined {
+  #obstacleIn(checkpoint: Checkpoint | undefined): Warning | undefined {
     if (checkpoint === undefined)
       return 'the database still has no checkpoint, so this standby waits; if the active instance writes to another database, give each its own `name`';
     const { version } = this.#settings;
@@ -125,7 +126,8 @@ export class StoredProgress {
       return `the database has the rows of version ${checkpoint.version ?? 'none'}, so this standby with version ${version ?? 'none'} ${waits}`;
     const stored = checkpointsOf(checkpoint);
     const lacking = this.#deps.topics.find((name) => !stored.some(({ topic }) => topic === name));
-    return lacking && `the active instance does not read ${lacking}, so this standby ${waits}`;
+    if (lacking === undefined) return undefined;
+    return `the active instance does not read ${lacking}, so this standby ${waits}`;
   }
 
   #settleBy(checkpoint: Checkpoint | undefined): void {
@@ -142,7 +144,7 @@ export class StoredProgress {
     this.#deps.onCaughtUp();
   }
 
-  #warn(text: string, err?: unknown): void {
+  #warn(text: Warning, err?: unknown): void {
     if (text !== this.#lastWarning && !this.#ended.aborted) this.#deps.logger.warn({ err }, text);
     this.#lastWarning = text;
   }

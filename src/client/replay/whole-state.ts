@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../env/ports.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import { argumentError } from '../errors.ts';
 import { cloneState } from '../keys/clone-state.ts';
+import type { ClientLogger } from '../warnings.ts';
 import { firstTimes } from '../warnings.ts';
 
 /** A copy serves further appends for this many times as long as it took to make. */
@@ -17,7 +17,7 @@ const SLOW = `the projection is slow, as it copies its state before appends; ${R
  */
 export class WholeState<State> {
   readonly #clock: Clock;
-  readonly #logger: Logger;
+  readonly #logger: ClientLogger;
   /** Undefined until the first record has shown how `apply` works. */
   #needsCopy: boolean | undefined;
   #canCopy = true;
@@ -30,7 +30,7 @@ export class WholeState<State> {
     | undefined;
   readonly #isNew = firstTimes();
 
-  constructor(clock: Clock, logger: Logger) {
+  constructor(clock: Clock, logger: ClientLogger) {
     this.#clock = clock;
     this.#logger = logger;
   }

@@ -1,8 +1,8 @@
 import { type Backoff, backoffMs } from '../../env/backoff.ts';
 import type { Random } from '../../env/ports.ts';
 import { partitionName } from '../../model/ids.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { AnyRecord } from '../client-env.ts';
+import type { ClientLogger } from '../warnings.ts';
 
 /** One write gets more only if they are a single append. */
 const MAX_RECORDS = 1_000;
@@ -95,7 +95,7 @@ export class WriteRetries {
 }
 
 /** It has no key, as logs are out of an erasure's reach. */
-export function describeBatch({ records, isDivisible }: Batch): string {
+function describeBatch({ records, isDivisible }: Batch): string {
   const [first] = records;
   if (first === undefined) return 'no records';
   const place = `offset ${first.offset} of ${partitionName(first)}`;
@@ -104,7 +104,7 @@ export function describeBatch({ records, isDivisible }: Batch): string {
 }
 
 /** Names the records that end a projection. The error is not wrapped, as programs compare it. */
-export function reportRefusal(err: unknown, batch: Batch, logger: Logger): void {
+export function reportRefusal(err: unknown, batch: Batch, logger: ClientLogger): void {
   if (batch.records.length === 0) return;
   const advice = 'fix `write`, or skip events with `onRefused`';
   logger.warn({ err }, `the projection cannot write ${describeBatch(batch)}, and ends; ${advice}`);

@@ -1,8 +1,8 @@
 import { orAbort } from '../../env/abortable.ts';
 import type { Clock } from '../../env/ports.ts';
 import { unskippedMs } from '../../env/test-time.ts';
+import type { Warning } from '../../model/client-warnings.ts';
 import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import { onceEvery } from '../../telemetry/once-every.ts';
 import type { Producer } from '../api/producer.ts';
 import type { ConsumerRecord } from '../api/records.ts';
@@ -11,6 +11,7 @@ import { VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import { type Delivery, errorText } from '../queue/delivery.ts';
 import { type Encoder, encoderOf, isTransient, promisedBytes } from '../serializer.ts';
+import type { ClientLogger } from '../warnings.ts';
 import {
   ATTEMPT_PREFIX,
   isRequestTo,
@@ -25,7 +26,7 @@ const BETWEEN_WARNINGS_MS = 60_000;
 
 export interface ResponderDeps {
   readonly env: { readonly clock: Clock };
-  readonly logger: Logger;
+  readonly logger: ClientLogger;
   /** All queues of a client share it. */
   replies(): Pick<Producer, 'send'>;
 }
@@ -90,7 +91,7 @@ export class Responder {
       void this.sendError({ ...request, id: ATTEMPT_PREFIX + request.id }, reason);
   }
 
-  warn(fields: { readonly [name: string]: unknown }, message: string): void {
+  warn(fields: { readonly [name: string]: unknown }, message: Warning): void {
     if (this.#mayWarn(message)) this.#deps.logger.warn(fields, message);
   }
 
@@ -98,7 +99,6 @@ export class Responder {
   #skip(delivery: Delivery, request: Request): void {
     const lateMs = unskippedMs(this.#deps.env.clock) - request.deadlineMs;
     delivery.acknowledge(AcknowledgeType.accept, '', undefined, 'skipped');
-    this.warn({ lateMs }, 'a worker skips requests whose deadline has passed');
     this.#send(request, null, { [ReplyHeader.expired]: `${lateMs}` }).catch(() => {});
   }
 

@@ -1,11 +1,11 @@
 import type { Clock } from '../../env/ports.ts';
 import { partitionName } from '../../model/ids.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';
 import { type FailedRecord, VarveError } from '../errors.ts';
 import type { Committer } from '../group/group-commits.ts';
 import type { GroupDriver } from '../group/group-driver.ts';
 import type { HeldPartition } from '../group/held-partition.ts';
+import type { ClientLogger } from '../warnings.ts';
 import { finishedTo, type PipelineResults, type Share } from './pipeline-results.ts';
 import type { Transactor } from './transactor.ts';
 import type { Writes } from './writes.ts';
@@ -17,7 +17,7 @@ export interface PipelineCommitterDeps {
   readonly yielder: EventLoopYielder;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   explainRefusal(error: unknown): never;
-  readonly logger: Logger;
+  readonly logger: ClientLogger;
   member(): Pick<GroupDriver, 'claim' | 'rejoin'>;
   /** Called after each commit, whatever became of it. */
   onDone(): void;

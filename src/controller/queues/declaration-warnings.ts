@@ -1,5 +1,6 @@
 import { type MetadataImage, metadataLevel } from '../../metadata/image.ts';
 import { controlsOf, type QueueImage } from '../../metadata/queues.ts';
+import type { QueueNote, Warning } from '../../model/client-warnings.ts';
 import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
 import { covers, type QueueFilter } from '../../model/queue-filter.ts';
 import { warningsOfCopies } from './store-copies.ts';
@@ -18,7 +19,7 @@ export function* warningsOfDeclaration(
   image: MetadataImage,
   before: QueueImage,
   { filter, left, overruled }: Declaration,
-): Generator<string> {
+): Generator<Warning | QueueNote> {
   const { name } = before;
   const after = image.queues.get(name)!;
   for (const topic of left)
@@ -35,7 +36,7 @@ function* lossesBeforeUpgrade(
   before: QueueImage,
   after: QueueImage,
   declared = after.filter,
-): Generator<string> {
+): Generator<Warning> {
   const remaining = limitsOf(after);
   const losses = limitsOf(before)
     .filter((each) => !remaining.includes(each))

@@ -1,4 +1,5 @@
 import { PeriodicTask } from '../../env/periodic-task.ts';
+import type { Warning } from '../../model/client-warnings.ts';
 import { Errors } from '../../model/errors.ts';
 import { rpcStatusOfError } from '../error-message.ts';
 import { closingWith } from '../stream-owner.ts';
@@ -131,7 +132,7 @@ export class GrpcChannel implements Channel {
     const isShutOut =
       code === RpcCode.UNAVAILABLE && cause !== undefined && neverSent && !isRefused;
     if (!isFurther || !isShutOut) return status;
-    const advice = `the connections to ${this.#address} are full, and it takes no further one; raise its max.connections, max.connections.per.ip or grpc.connection.max.streams`;
+    const advice: Warning = `the connections to ${this.#address} are full, and it takes no further one; raise its max.connections, max.connections.per.ip or grpc.connection.max.streams`;
     this.#options.warn?.(advice);
     return { ...status, message: `${status.message}; ${advice}` };
   }

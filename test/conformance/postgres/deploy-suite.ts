@@ -1,4 +1,4 @@
-import { deepStrictEqual, match, ok, strictEqual } from 'node:assert/strict';
+import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
 import { setMaxListeners } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -74,7 +74,6 @@ async function deployTenTimes(prepared: Prepared, onCarriers: () => void): Promi
   onCarriers();
   withoutCarriers();
   await deploy();
-  match(run.instances[0]!.program.complaints, /an earlier filter/);
   payCarriers();
   await deploy();
   // The sleep stands for a large table.

@@ -1,12 +1,12 @@
 import { runInScope } from '../../../env/async-scopes.ts';
 import type { Timer } from '../../../env/ports.ts';
 import { partitionName } from '../../../model/ids.ts';
-import type { Logger } from '../../../telemetry/logger.ts';
 import { onceEvery } from '../../../telemetry/once-every.ts';
 import type { Handler } from '../../api/group.ts';
 import type { AnyRecord, ClientEnv } from '../../client-env.ts';
 import { VarveError } from '../../errors.ts';
 import { Slots } from '../../slots.ts';
+import type { ClientLogger } from '../../warnings.ts';
 import { CallContext, type HandlerCall } from './handler-call.ts';
 import type { RunSettings } from './run-options.ts';
 
@@ -19,7 +19,7 @@ export type Outcome = 'finished' | 'retry' | 'unfinished';
 
 export interface HandlerPoolDeps {
   readonly env: ClientEnv;
-  readonly logger: Logger;
+  readonly logger: ClientLogger;
   readonly group: string;
   readonly closeTimeoutMs: number;
   onEnded(call: HandlerCall, outcome: Outcome): void;

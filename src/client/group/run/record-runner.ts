@@ -1,12 +1,12 @@
 import type { AsyncScope } from '../../../env/async-scopes.ts';
 import { type Backoff, backoffMs } from '../../../env/backoff.ts';
-import type { Logger } from '../../../telemetry/logger.ts';
 import type { Handler } from '../../api/group.ts';
 import type { AnyRecord, ClientEnv } from '../../client-env.ts';
 import type { EventLoopYielder } from '../../consumer/event-loop-yielder.ts';
 import type { Failure } from '../../consumer/pull-iterator.ts';
 import type { RecordDecoder } from '../../consumer/record-decoder.ts';
 import { every } from '../../every.ts';
+import type { ClientLogger } from '../../warnings.ts';
 import type { GroupDriver, View } from '../group-driver.ts';
 import { HandlerCall } from './handler-call.ts';
 import { HandlerPool, type Outcome, placeOfRecord } from './handler-pool.ts';
@@ -25,7 +25,7 @@ export interface RecordRunnerDeps extends Partial<Pick<JobQueueDeps, 'mayStart'>
   readonly driver: GroupDriver;
   readonly decoder: RecordDecoder<unknown, unknown>;
   readonly yielder: EventLoopYielder;
-  readonly logger: Logger;
+  readonly logger: ClientLogger;
 }
 
 /**

@@ -1,6 +1,6 @@
-import type { Logger } from '../../../telemetry/logger.ts';
 import type { Fetcher } from '../../consumer/fetcher.ts';
 import type { Failure } from '../../consumer/pull-iterator.ts';
+import type { ClientLogger } from '../../warnings.ts';
 import type { PartitionJobs } from './partition-jobs.ts';
 
 const TICKS_UNTIL_WARNING = 10;
@@ -12,7 +12,7 @@ const TICKS_COUNTED = 60;
  */
 export class StallWatch {
   readonly #fetcher: Fetcher;
-  readonly #logger: Logger;
+  readonly #logger: ClientLogger;
   readonly #group: string;
   /** How many records each partition had read at the last tick. */
   readonly #addedCounts = new WeakMap<PartitionJobs, number>();
@@ -21,7 +21,7 @@ export class StallWatch {
   #ticks = 0;
   #fullTicks = 0;
 
-  constructor(fetcher: Fetcher, logger: Logger, group: string) {
+  constructor(fetcher: Fetcher, logger: ClientLogger, group: string) {
     this.#fetcher = fetcher;
     this.#logger = logger;
     this.#group = group;

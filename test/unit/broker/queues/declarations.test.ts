@@ -19,7 +19,7 @@ test('an old instance that restarts during a deploy drops no job of the new vers
   const { seen } = work();
   await pass(500);
   expect(seen).toEqual(['refund#1']);
-  expect(warnings()).toEqual([expect.stringContaining('`force: true`')]);
+  expect(warnings()).toEqual([]);
   expect(await declare({ ...only('charge'), force: true })).toMatchObject(only('charge'));
 });
 
@@ -235,4 +235,14 @@ test('a refusal that `force` would lift says so in its reason', async () => {
   expect(await failure(admin.deleteQueue('q'))).toMatchObject(unconfirmed);
   const growing = admin.createPartitions([{ name: 't', totalCount: 5 }]);
   expect(await failure(growing)).toMatchObject(unconfirmed);
+});
+
+test('only a caller that asks is told what the queue has kept', async () => {
+  const { declare, admin, run, warnings } = await world(only('charge'));
+  await run(admin.alterQueue('q', { concurrency: 5 }));
+  await declare({ ...only('charge'), concurrency: 1 });
+  const told: string[] = [];
+  const onWarning = (text: string) => void told.push(text);
+  await run(admin.createQueue('q', { topics: ['t'], concurrency: 1 }, { onWarning }));
+  expect([warnings(), told]).toEqual([[], [expect.stringContaining('value of concurrency')]]);
 });

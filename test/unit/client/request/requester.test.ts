@@ -112,7 +112,7 @@ test('an expired request is skipped, unless it is to run all the same', async ()
   const { seen } = work();
   await pass(1000);
   expect([seen, await counts()]).toEqual([['2#1'], IDLE]);
-  expect(warnings()).toEqual([expect.stringContaining('skips requests')]);
+  expect(warnings()).toEqual([]);
 });
 
 test('a caller whose clock is behind learns why its job is skipped', async () => {

@@ -40,7 +40,7 @@ test('alterQueue changes only what it names, and null lifts a limit', async () =
   expect((await alter({ priorities: null })).priorities).toEqual({});
 });
 
-test('a start of the service neither resumes a queue nor undoes alterQueue, and warns', async () => {
+test('a start of the service neither resumes a queue nor undoes alterQueue', async () => {
   const { create, alter, admin, run, warnings } = await twoTopics({ concurrency: 50 });
   await run(admin.pauseQueue('q'));
   const altered = await alter({
@@ -50,7 +50,7 @@ test('a start of the service neither resumes a queue nor undoes alterQueue, and 
     priorities: { u: 3 },
   });
   expect(await create({ paused: false, attempts: 7 })).toEqual({ ...altered, paused: true });
-  expect(warnings()).toEqual([expect.stringContaining('--unset concurrency')]);
+  expect(warnings()).toEqual([]);
   expect((await run(admin.describeQueue('q'))).altered).toEqual([
     'attempts',
     'rate',
@@ -62,10 +62,10 @@ test('a start of the service neither resumes a queue nor undoes alterQueue, and 
   expect(await create({ paused: true })).toEqual({ ...altered, concurrency: 50, paused: false });
 });
 
-test('a version that was rolled back keeps the topics of the newer one, and warns', async () => {
+test('a version that was rolled back keeps the topics of the newer one', async () => {
   const { created, admin, run, warnings } = await twoTopics({ priorities: { u: 1 } });
   expect(await run(admin.createQueue('q', { topics: ['t'] }))).toEqual(created);
-  expect(warnings()).toEqual([expect.stringContaining('goes on reading topic u')]);
+  expect(warnings()).toEqual([]);
 });
 
 test('a topic with unfinished jobs is removed only with dropJobs', async () => {

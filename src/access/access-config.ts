@@ -35,7 +35,7 @@ export const accessSettings: SettingGroup<AccessConfig> = {
   file: setting.text({
     key: 'access.file',
     default: '',
-    doc: 'YAML or JSON file with the first users and grants. The cluster applies it once, and again when its `revision` is raised.',
+    doc: 'YAML or JSON file with the first users and grants. When a node starts with a changed file, the cluster applies the difference.',
   }),
   auditFile: setting.text({
     key: 'access.audit.file',

@@ -35,6 +35,16 @@ export interface Quota {
   readonly rates: { readonly [key in QuotaKey]?: number };
 }
 
+/** The access file that the cluster has applied last. */
+export interface AccessFileContent {
+  readonly revision: number;
+  /** A fingerprint is a slow hash that tells whether the password in the file has changed. */
+  readonly users: readonly { readonly name: string; readonly fingerprint: string }[];
+  readonly acls: readonly Acl[];
+  /** Of all files that the cluster has had under this revision, the newest last. */
+  readonly digests: readonly string[];
+}
+
 export type AccessRecord =
   | ({ readonly type: 'acl' } & Acl)
   | ({ readonly type: 'remove-acl' } & Acl)
@@ -44,6 +54,7 @@ export type AccessRecord =
   | ({ readonly type: 'quota' } & Quota)
   /** The cluster has applied the access file of this revision. */
   | { readonly type: 'access-file'; readonly revision: number }
+  | ({ readonly type: 'access-file-content' } & AccessFileContent)
   /** All users and ACLs that the cluster has from access files. A restore may replace those. */
   | {
       readonly type: 'access-seeds';
@@ -70,6 +81,8 @@ export interface AccessImage {
   readonly quotas: PersistentMap<string, Quota>;
   /** 0 if no access file was applied. */
   readonly fileRevision: number;
+  /** Its revision is below `fileRevision` after a restore of a backup with a newer file. */
+  readonly fileContent?: AccessFileContent;
   /** The users whose password is still that of an access file. */
   readonly seededUsers: readonly string[];
   /** The ACLs of access files. Some may have been removed since. */
@@ -136,6 +149,10 @@ export function replayAccess(access: AccessImage, record: AccessRecord): AccessI
     }
     case 'access-file':
       return { ...access, fileRevision: record.revision };
+    case 'access-file-content': {
+      const { type: _, ...fileContent } = record;
+      return { ...access, fileContent };
+    }
     case 'access-seeds':
       return { ...access, seededUsers: record.users, seededAcls: record.acls };
   }
@@ -179,6 +196,8 @@ export function* accessRecords(access: AccessImage): Generator<AccessRecord> {
   for (const acl of allAcls(access)) yield { type: 'acl', ...acl };
   for (const quota of access.quotas.values()) yield { type: 'quota', ...quota };
   if (access.fileRevision > 0) yield { type: 'access-file', revision: access.fileRevision };
+  if (access.fileContent !== undefined)
+    yield { type: 'access-file-content', ...access.fileContent };
   const { seededUsers: users, seededAcls: acls } = access;
   if (users.length + acls.length > 0) yield { type: 'access-seeds', users, acls };
 }

@@ -1,19 +1,22 @@
+import { createHash, pbkdf2Sync } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import { accessSettings } from '../../access/access-config.ts';
 import { passwordIn } from '../../codec/password-text.ts';
+import { MIN_ITERATIONS } from '../../codec/scram.ts';
 import { SettingError } from '../../config/setting.ts';
 import { readYaml } from '../../config/settings-file.ts';
 import { whyDeniesNothing } from '../../controller/access/acl-doubts.ts';
 import { checkAcl } from '../../controller/access/acls.ts';
 import { problemOfUserName } from '../../controller/access/users.ts';
-import { FileError, type FileSystem } from '../../env/ports.ts';
-import type { Acl } from '../../model/acl.ts';
+import { FileError, type FileSystem, type Timers } from '../../env/ports.ts';
+import { type Acl, aclText } from '../../model/acl.ts';
 import { ApiError } from '../../model/errors.ts';
 import { aclsOf, type Grant } from '../../model/grants.ts';
+import type { AccessFileIdentity } from '../../rpc/generated/varve/internal/v1/controller.ts';
 
 /** The first users and rights of a cluster. */
 export interface FirstAccess {
-  /** The cluster takes them if it has not had this revision, or a higher one. By default 1. */
+  /** The cluster ignores them if it has had a higher revision. By default 1. */
   readonly revision?: number | undefined;
   /** Passwords by user name. */
   readonly users?: Readonly<Record<string, string>> | undefined;
@@ -107,6 +110,23 @@ export function checkFirstAccess(
   } catch (error) {
     throw error instanceof ApiError ? invalid(error.message) : error;
   }
+}
+
+/** The metadata store it, so it is as hard to guess a password from as from a verifier. */
+export async function identityOf(
+  { users, acls }: CheckedAccess,
+  clusterId: string,
+  timers: Timers,
+): Promise<AccessFileIdentity> {
+  const fingerprints: string[] = [];
+  for (const [name, password] of users) {
+    const salt = `access.file ${clusterId} ${name}`;
+    fingerprints.push(pbkdf2Sync(password, salt, MIN_ITERATIONS, 32, 'sha256').toString('base64'));
+    await new Promise<void>((resolve) => timers.nextTurn(resolve));
+  }
+  const lines = [...new Set([...fingerprints, ...acls.map(aclText)])].sort();
+  const digest = createHash('sha256').update(JSON.stringify(lines)).digest('base64');
+  return { digest, fingerprints, isOld: false };
 }
 
 const isMap = (value: unknown): value is Record<string, unknown> =>

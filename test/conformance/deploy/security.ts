@@ -53,13 +53,13 @@ async function startSecured(outer: Site): Promise<void> {
       `${login}\nvarve acl grant admin --admin --deny\nvarve user password admin --generate`,
     );
   }
-  // The way back after a lock-out. The same revision must change nothing.
+  // The way back after a lock-out. The same file must change nothing.
   const again = start.trim().split('\n').at(-1)!;
   {
     await using _node = await serving(site, again);
     await rejects(type(site, `${login}\nvarve acl list`), /password is wrong/);
   }
-  await using _node = await serving(site, `echo 'revision: 2' >>access.yaml\n${again}`);
+  await using _node = await serving(site, `openssl rand -hex 24 >admin.password\n${again}`);
   match(await type(site, `${login}\nvarve acl revoke admin --all`), /deny/);
 }
 

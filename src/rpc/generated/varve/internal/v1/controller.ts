@@ -373,6 +373,13 @@ export interface ApplyAccessFileRequest {
   readonly revision: number;
   readonly users: readonly UserChange[];
   readonly acls: readonly Acl[];
+  readonly identity?: AccessFileIdentity | undefined;
+}
+
+export interface AccessFileIdentity {
+  readonly digest: string;
+  readonly fingerprints: readonly string[];
+  readonly isOld: boolean;
 }
 
 export interface ApplyAccessFileResponse {

@@ -1,0 +1,90 @@
+import { expect, test } from 'vitest';
+import { replaceFile } from '../../../../src/env/replace-file.ts';
+import { allAcls } from '../../../../src/metadata/access.ts';
+import { nodeCaller } from '../../../../src/model/caller.ts';
+import { aclsOf } from '../../../../src/model/grants.ts';
+import { atLevel } from '../../../support/older-level.ts';
+import { ServerCluster } from '../../../support/server-cluster.ts';
+
+const USERS = { ann: 'a', bob: 'b', cy: 'c' };
+const grants = (...users: string[]) => users.map((user) => ({ user, group: 'g' }));
+const FIRST = { users: USERS, grants: grants('ann', 'bob', 'cy') };
+
+/** The cluster has had `FIRST`. Since then bob was deleted, and cy has lost its right. */
+async function changedByCommands() {
+  const cluster = new ServerCluster(1, [1]);
+  const node = cluster.add(1);
+  const start = async (file: object): Promise<void> => {
+    if (node.server !== undefined) {
+      await cluster.stop(1);
+      node.machine.restart();
+    }
+    const text = Buffer.from(JSON.stringify(file));
+    await cluster.run(replaceFile(node.machine.env.files, '/', 'access.json', text));
+    await cluster.run(
+      cluster.start(1, { 'access.file': '/access.json', 'access.mode': 'enforce' }),
+    );
+  };
+  const api = () =>
+    node.server!.broker!.api.as({ ...nodeCaller, signal: new AbortController().signal });
+  await start(FIRST);
+  const removal = { name: 'bob', passwords: [], removedMechanisms: [], removeAll: true };
+  await cluster.run(api().alterUsers({ changes: [removal] }));
+  await cluster.run(api().deleteAcls({ filters: grants('cy').flatMap(aclsOf) }));
+  const access = () => node.server!.image.access;
+  return {
+    cluster,
+    api,
+    start,
+    passwordOf: (name: string) => access().users.get(name)!.verifiers,
+    state: () => ({
+      users: [...access().users.keys()].sort(),
+      allowed: [...allAcls(access())].map(({ principal }) => principal.slice(5)).sort(),
+    }),
+  };
+}
+
+const WITH_DAN = { users: { ...USERS, dan: 'd' }, grants: grants('ann', 'bob', 'cy', 'dan') };
+const ONLY_DAN_ADDED = { users: ['ann', 'cy', 'dan'], allowed: ['ann', 'dan'] };
+
+test.each([1, 2])('an edit with revision %i undoes no other change', async (revision) => {
+  const { start, state, passwordOf } = await changedByCommands();
+  const before = passwordOf('ann');
+  await start({ ...WITH_DAN, revision });
+  expect(state()).toEqual(ONLY_DAN_ADDED);
+  expect(passwordOf('ann')).toEqual(before);
+});
+
+test('an edit changes a password, and removes users and rights', async () => {
+  const { start, state, passwordOf } = await changedByCommands();
+  const before = passwordOf('ann');
+  await start({ users: { ann: 'another' } });
+  expect(state()).toEqual({ users: ['ann'], allowed: [] });
+  expect(passwordOf('ann')).not.toEqual(before);
+});
+
+test('a grant that stays in the file outlives its user, as a certificate may have that name', async () => {
+  const { start, state } = await changedByCommands();
+  await start({ ...FIRST, users: { cy: 'c' } });
+  expect(state()).toEqual({ users: ['cy'], allowed: ['ann'] });
+});
+
+test('an old or empty file undoes no newer one, unless its revision is raised', async () => {
+  const { start, state } = await changedByCommands();
+  for (const file of [WITH_DAN, FIRST, {}, { ...WITH_DAN, revision: 2 }, { users: { eve: 'e' } }]) {
+    await start(file);
+    expect(state()).toEqual(ONLY_DAN_ADDED);
+  }
+  await start({ ...FIRST, revision: 3 });
+  expect(state()).toEqual({ users: ['ann', 'cy'], allowed: ['ann'] });
+});
+
+test('the upgrade revives nothing, and the first edit after it counts', async () => {
+  const { cluster, api, start, state } = await atLevel(8, changedByCommands);
+  await start(FIRST);
+  await cluster.run(api().upgradeCluster({ validateOnly: false }));
+  await cluster.pass(1_000);
+  expect(state()).toEqual({ users: ['ann', 'cy'], allowed: ['ann'] });
+  await start(WITH_DAN);
+  expect(state()).toEqual(ONLY_DAN_ADDED);
+});

@@ -121,10 +121,16 @@ const ofAllBrokers = (entry: Entry): Entry[] =>
     .filter(({ source }) => source === 'cluster')
     .map((synonym) => ({ ...entry, ...synonym, synonyms: [synonym] }));
 
+/**
+ * MirrorMaker copies no read-only setting. With one of these its target would refuse its writes, or
+ * pass for the copy of another store.
+ */
+const isAboutWriters = (key: string): boolean => key === 'allowed.writes' || key.startsWith('copy.');
+
 const configOf = (entry: Entry, { includeSynonyms, includeDocumentation }: Request): Config => ({
   name: entry.name,
   value: spelled(entry.value, entry),
-  readOnly: entry.isReadOnly,
+  readOnly: entry.isReadOnly || isAboutWriters(entry.name),
   configSource: configSourceOf(entry.source),
   isSensitive: entry.isSensitive,
   synonyms: includeSynonyms

@@ -91,3 +91,16 @@ test('the default of a kind has the source that MirrorMaker copies and Terraform
   });
   expect(results[0].configs).toMatchObject([{ value: '-1', configSource: 3 }]);
 });
+
+test('who may write to a store is shown as read-only, so that no mirror copies it', async () => {
+  const world = await open();
+  await world.world.createTopic('s', 1, { 'key.index': 'events' });
+  const configurationKeys = ['allowed.writes', 'key.index'];
+  const { results } = await world.ask('DescribeConfigs', 1, {
+    resources: [{ resourceType: 2, resourceName: 's', configurationKeys }],
+    includeSynonyms: false,
+  });
+  expect(results[0].configs.filter(({ readOnly }) => readOnly)).toMatchObject([
+    { name: 'allowed.writes', value: 'appends' },
+  ]);
+});

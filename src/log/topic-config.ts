@@ -59,6 +59,10 @@ export interface TopicLogConfig extends Partial<TopicTierConfig> {
   readonly isIncompleteCopy?: boolean;
 }
 
+/** Whether retention deletes the records of a topic. */
+export const expires = ({ cleanupPolicy, retentionMs, retentionBytes }: TopicLogConfig): boolean =>
+  cleanupPolicy.includes('delete') && (retentionMs >= 0 || retentionBytes >= 0);
+
 export type AllowedWrites = 'all' | 'appends' | 'erasures' | 'none';
 
 export type KeyIndexKind = 'none' | 'events' | 'table' | 'lookup';

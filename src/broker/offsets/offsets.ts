@@ -1,6 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { FileError } from '../../env/ports.ts';
 import { LogCorruptError, StorageError } from '../../log/disk/disk-health.ts';
+import { expires } from '../../log/topic-config.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, offset, type TopicPartition } from '../../model/ids.ts';
 import { type Isolation, type Partition, UNCONFIRMED } from '../../replication/partition.ts';
@@ -128,11 +129,9 @@ export async function listOffset(
     const { logStartOffset: start } = offsets;
     const { tombstonesFrom, compactedTo, harmlessFrom } = log;
     const leaderEpoch = log.leaderEpochs.epochAt(start);
-    const { cleanupPolicy, retentionMs, retentionBytes } = log.config;
-    const onlyCompacted = !cleanupPolicy.includes('delete');
-    const expires = !onlyCompacted && (retentionMs >= 0 || retentionBytes >= 0);
-    const cleanup = { tombstonesFrom, compactedTo, harmlessFrom, expires, onlyCompacted };
-    return { ...success, offset: start, leaderEpoch, ...cleanup };
+    const onlyCompacted = !log.config.cleanupPolicy.includes('delete');
+    const cleanup = { tombstonesFrom, compactedTo, harmlessFrom, onlyCompacted };
+    return { ...success, offset: start, leaderEpoch, ...cleanup, expires: expires(log.config) };
   }
   if (spec === 'latest') {
     // Kafka, too, answers with the leader's current epoch, not with that of a record.

@@ -13,7 +13,7 @@ import { counted } from '../../model/quantities.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import { findStarts } from '../share/queue-leaders.ts';
-import { describeJobs } from './remaining-jobs.ts';
+import { describeJobs, type JobCount } from './remaining-jobs.ts';
 import { onGroup } from './rights.ts';
 import { allowedItems, type Context } from './use-case.ts';
 
@@ -34,11 +34,16 @@ export async function addPartitions(
   const { controller, caller, metadata } = context;
   const refusals = new Map<NewPartitions, Refusal>();
   const isChecked = confirmed !== 'all' && metadataLevel(metadata.image) >= KEPT_JOBS_LEVEL;
+  const described = new Map<string, ReturnType<typeof describeJobs>>();
+  const jobsOf: JobsOf = async (queue, topic) => {
+    if (!described.has(queue)) described.set(queue, describeJobs(context, queue));
+    return (await described.get(queue)!)([topic]);
+  };
   for (const wanted of isChecked ? topics : []) {
     const topic = topicByName(metadata.image, wanted.name);
     if (topic === undefined || !mayGrow(topic, wanted)) continue;
     const losses = [
-      ...(await brokenOrders(context, topic)),
+      ...(await brokenOrders(context, topic, jobsOf)),
       ...(confirmed === 'compaction' ? [] : await brokenCompaction(context, topic)),
     ];
     if (losses.length > 0)
@@ -63,13 +68,19 @@ const mayGrow = (topic: TopicImage, { totalCount }: NewPartitions): boolean =>
   !hasVersions(topic.configs) &&
   !COORDINATOR_TOPICS.has(topic.name);
 
-async function brokenOrders(context: Context, { name: topic }: TopicImage): Promise<string[]> {
+type JobsOf = (queue: string, topic: string) => Promise<JobCount>;
+
+async function brokenOrders(
+  context: Context,
+  { name: topic }: TopicImage,
+  jobsOf: JobsOf,
+): Promise<string[]> {
   const { metadata, access, caller } = context;
   const losses: string[] = [];
   for (const { name, ordersKeys, topics } of metadata.image.queues.values()) {
     if (!ordersKeys || !topics.includes(topic)) continue;
     const queue = access.shows(caller, onGroup('Describe', name)) ? `queue ${name}` : 'a queue';
-    const { count, isComplete } = (await describeJobs(context, name))([topic]);
+    const { count, isComplete } = await jobsOf(name, topic);
     if (count > 0)
       losses.push(
         `${queue} could run their new jobs before its ${counted(count, 'unfinished job')}; stop the producers, and let it finish first`,

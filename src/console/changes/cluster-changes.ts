@@ -1,5 +1,4 @@
 import * as v from 'valibot';
-import { outcomesOf } from '../../client/admin/failed-items.ts';
 import type { Admin } from '../../client/api/admin.ts';
 import type { ReassignmentRequest } from '../../client/api/admin-replicas.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
@@ -124,11 +123,9 @@ export async function planMoves(
   request: ReassignmentRequest,
   summary: string,
 ): Promise<Plan> {
-  const moves = succeeded(await outcomesOf(admin.reassignPartitions(request, DRY_RUN)));
+  const moves = await admin.reassignPartitions(request, DRY_RUN);
   const impacts = await drainImpacts(asking, moves, request.drainedIds ?? []);
-  return planOfMoves(summary, moves, impacts, async () =>
-    succeeded(await outcomesOf(admin.reassignPartitions(request))),
-  );
+  return planOfMoves(summary, moves, impacts, () => admin.reassignPartitions(request));
 }
 
 export const planOfMoves = (

@@ -1,5 +1,4 @@
 import * as v from 'valibot';
-import { outcomesOf } from '../../client/admin/failed-items.ts';
 import { groupResetWarnings } from '../../client/admin/reset-warnings.ts';
 import type { Admin } from '../../client/api/admin.ts';
 import { partitionName } from '../../model/ids.ts';
@@ -7,7 +6,7 @@ import { counted } from '../../model/quantities.ts';
 import type { GroupChange } from '../api.ts';
 import { group, offsetOrTime, partition, topic } from '../inputs.ts';
 import { Refusal } from '../refusal.ts';
-import { type Change, change, DRY_RUN, succeeded, warningsOf } from './change.ts';
+import { type Change, change, DRY_RUN, warningsOf } from './change.ts';
 
 const to = v.union(
   [v.picklist(['earliest', 'latest']), offsetOrTime],
@@ -24,7 +23,7 @@ export const groupChanges: Readonly<Record<GroupChange, Change>> = {
         to,
         ...(partition === undefined ? {} : { partition }),
       }));
-      const planned = succeeded(await outcomesOf(admin.resetGroupOffsets(group, resets, DRY_RUN)));
+      const planned = await admin.resetGroupOffsets(group, resets, DRY_RUN);
       const rows = planned.map(({ offset, previousOffset: now, ...place }) => [
         partitionName(place),
         ...(now < 0 ? ['none', offset, 'starts here'] : [now, offset, effectOf(offset - now)]),
@@ -42,7 +41,7 @@ export const groupChanges: Readonly<Record<GroupChange, Change>> = {
             partition,
             to: { offset },
           }));
-          succeeded(await outcomesOf(admin.resetGroupOffsets(group, shown)));
+          await admin.resetGroupOffsets(group, shown);
           return `Reset the offsets of ${group}.`;
         },
       };
@@ -62,7 +61,7 @@ export const groupChanges: Readonly<Record<GroupChange, Change>> = {
       typed: topic,
       async apply() {
         const places = committed.map(({ partition }) => ({ topic, partition }));
-        succeeded(await outcomesOf(admin.deleteGroupOffsets(group, places)));
+        await admin.deleteGroupOffsets(group, places);
         return `Deleted the offsets of ${topic}.`;
       },
     };

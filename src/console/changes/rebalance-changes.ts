@@ -1,6 +1,5 @@
 import * as v from 'valibot';
 import { describesAll } from '../../client/admin/describes-all.ts';
-import { outcomesOf } from '../../client/admin/failed-items.ts';
 import { counted, sizeText } from '../../model/quantities.ts';
 import { BALANCING_ENDED, endBalancing } from '../../operations/automatic-repair.ts';
 import {
@@ -12,7 +11,7 @@ import {
 import type { RebalanceChange } from '../api.ts';
 import { text } from '../inputs.ts';
 import { Refusal } from '../refusal.ts';
-import { type Change, change, DRY_RUN, succeeded } from './change.ts';
+import { type Change, change, DRY_RUN } from './change.ts';
 
 const MOVES_SHOWN = 500;
 
@@ -40,7 +39,7 @@ export const rebalanceChanges: Readonly<Record<RebalanceChange, Change>> = {
       details: [['Partition', 'From', 'To', 'Copies'], ...moveRows(plan, MOVES_SHOWN, ', ')],
       async apply() {
         if (limit !== undefined) await admin.alterBrokerConfigs(limit);
-        const begun = succeeded(await outcomesOf(admin.rebalance(plan)));
+        const begun = await admin.rebalance(plan);
         return `Began to move ${counted(begun.length, 'partition')}.`;
       },
     };
@@ -53,7 +52,7 @@ export const rebalanceChanges: Readonly<Record<RebalanceChange, Change>> = {
         'Takes back all unfinished moves, whoever has begun them, and ends automatic balancing. Finished moves stay.',
       apply: async () => {
         const note = (await endBalancing(admin)) ? ` ${BALANCING_ENDED}.` : '';
-        return `Cancelled ${counted(succeeded(await outcomesOf(admin.cancelMoves())).length, 'move')}.${note}`;
+        return `Cancelled ${counted((await admin.cancelMoves()).length, 'move')}.${note}`;
       },
     };
   }),

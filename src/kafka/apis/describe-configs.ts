@@ -125,7 +125,8 @@ const ofAllBrokers = (entry: Entry): Entry[] =>
  * MirrorMaker copies no read-only setting. With one of these its target would refuse its writes, or
  * pass for the copy of another store.
  */
-const isAboutWriters = (key: string): boolean => key === 'allowed.writes' || key.startsWith('copy.');
+const isAboutWriters = (key: string): boolean =>
+  key === 'allowed.writes' || key.startsWith('copy.');
 
 const configOf = (entry: Entry, { includeSynonyms, includeDocumentation }: Request): Config => ({
   name: entry.name,

@@ -1,4 +1,3 @@
-import { BRIEFLY, orNothing } from '../client/admin/briefly.ts';
 import { outcomesOf } from '../client/admin/failed-items.ts';
 import type { Admin } from '../client/api/admin.ts';
 import type { CreatedTopic } from '../client/api/admin-topics.ts';
@@ -9,7 +8,6 @@ import type { TopicPartition } from '../model/ids.ts';
 import { type Asking, moveImpacts, tierImpacts, topicSettingImpacts } from './assess-impact.ts';
 import { impactsOfCompression } from './compression-impact.ts';
 import type { Impact } from './impact.ts';
-import { laggingGroupImpacts } from './reader-impact.ts';
 
 type Settings = Readonly<Record<string, string>>;
 
@@ -32,6 +30,7 @@ export type TopicStep = { readonly name: string } & (
 
 /** What the cluster says of steps. */
 export interface TopicOutcome {
+  readonly lagWarning?: string;
   readonly created?: CreatedTopic;
   readonly moves?: readonly (TopicPartition & { readonly replicaIds: readonly number[] })[];
 }
@@ -137,9 +136,13 @@ export async function sendTopicStep(
     case 'configure-topic':
       await admin.alterConfigs([{ name, set: step.set, unset: step.unset }], call);
       return {};
-    case 'add-partitions':
-      await admin.createPartitions([{ name, totalCount: step.to }], { ...call, force });
-      return {};
+    case 'add-partitions': {
+      const [grown] = await admin.createPartitions([{ name, totalCount: step.to }], {
+        ...call,
+        force,
+      });
+      return grown?.warning === undefined ? {} : { lagWarning: grown.warning };
+    }
     case 'change-replicas': {
       const topics = [{ topic: name, replicationFactor: step.to }];
       const moves = await outcomesOf(admin.reassignPartitions({ topics }, call));
@@ -152,7 +155,7 @@ export async function sendTopicStep(
 async function impactsOf(
   asking: Asking,
   step: TopicStep,
-  { moves = [] }: TopicOutcome,
+  { moves = [], lagWarning }: TopicOutcome,
 ): Promise<Impact[]> {
   const { name } = step;
   switch (step.action) {
@@ -160,10 +163,8 @@ async function impactsOf(
       return impactsOfCompression(name, step.set);
     case 'configure-topic':
       return await topicSettingImpacts(asking, name, step);
-    case 'add-partitions': {
-      const limits = { ...BRIEFLY, ...(asking.signal && { signal: asking.signal }) };
-      return (await orNothing(laggingGroupImpacts(asking.admin, name, limits))) ?? [];
-    }
+    case 'add-partitions':
+      return lagWarning === undefined ? [] : [{ text: lagWarning, deletes: false }];
     case 'change-replicas':
       return await moveImpacts(asking, moves);
   }

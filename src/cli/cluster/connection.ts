@@ -1,3 +1,4 @@
+import { MOVING_KEYS_WARNING } from '../../client/admin/lagging-groups.ts';
 import type { Client, ClientTls } from '../../client/main.ts';
 import { LEADERLESS_WARNING, warningLogger } from '../../client/warnings.ts';
 import { printable } from '../../model/printable.ts';
@@ -38,8 +39,9 @@ export async function withClient(
     brokers,
     signal: context.signal,
     logger: warningLogger((line) => {
-      // The commands that read have named those partitions already (`tellOffline`).
-      if (!line.startsWith(LEADERLESS_WARNING))
+      // The commands that read have named those partitions already (`tellOffline`), and a plan its
+      // lagging groups.
+      if (![LEADERLESS_WARNING, MOVING_KEYS_WARNING].some((told) => line.startsWith(told)))
         context.errors.tell(`warning: ${printable(line)}\n`);
     }),
     ...((options.loadBalanced ?? isLoadBalanced(context)) ? { loadBalanced: true } : {}),

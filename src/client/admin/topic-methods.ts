@@ -17,6 +17,7 @@ import { forceOf, onlyKnown, topicName } from '../options.ts';
 import { ofNode } from '../warnings.ts';
 import { type AdminCalls, asText, topicOutcome } from './admin-calls.ts';
 import { BRIEFLY, orNothing } from './briefly.ts';
+import { readingGroups, warningOfLag } from './lagging-groups.ts';
 import { replacedHistories } from './replaced-histories.ts';
 
 const topicNames = {
@@ -236,7 +237,16 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
       const { validateOnly = false } = options;
       const call = (some: typeof topics, limits: CallOptions) =>
         calls.call(adminMethods.createPartitions, { topics: some, validateOnly, force }, limits);
-      return (await calls.withinQuota(topics, call, options)).map(topicOutcome);
+      const outcomes = (await calls.withinQuota(topics, call, options)).map(topicOutcome);
+      if (outcomes.every(({ error }) => error !== undefined)) return outcomes;
+      const limits = { ...BRIEFLY, ...(options.signal && { signal: options.signal }) };
+      const groups = (await orNothing(Array.fromAsync(readingGroups(admin, limits)))) ?? [];
+      return outcomes.map((outcome) => {
+        const warning = outcome.error ? undefined : warningOfLag(outcome.name, groups);
+        if (warning === undefined) return outcome;
+        if (!validateOnly) calls.logger.warn({}, warning);
+        return { ...outcome, warning };
+      });
     },
   };
 }

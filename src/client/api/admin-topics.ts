@@ -255,10 +255,11 @@ export interface TopicMethods {
    * Raises the number of partitions to `totalCount`. Records stay where they are, so later records
    * of a key may go to another partition. A count that is not higher gets INVALID_PARTITIONS.
    * A compacted topic with records needs `force`, and so does one in which a queue with key order
-   * has unfinished jobs.
+   * has unfinished jobs. `warning` names the groups that lag, and so may get a key's records out of
+   * order. It is also logged, except with `validateOnly`.
    */
   createPartitions(
     topics: readonly { readonly name: string; readonly totalCount: number }[],
     options?: CallOptions & ForceOption & ValidateOption,
-  ): Promise<Outcome<{ readonly name: string }>[]>;
+  ): Promise<Outcome<{ readonly name: string; readonly warning?: string }>[]>;
 }

@@ -1,3 +1,4 @@
+import { readingGroups } from '../../client/admin/lagging-groups.ts';
 import { topicPages } from '../../client/admin/topic-pages.ts';
 import type { TopicDescription } from '../../client/api/admin-topics.ts';
 import { VarveError } from '../../client/errors.ts';
@@ -13,7 +14,6 @@ import {
 } from '../../model/cutover.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
-import { groupsThatFollowCopies } from '../reader-impact.ts';
 import { appendsOf } from './appends.ts';
 import {
   checkTarget,
@@ -120,7 +120,7 @@ async function checkGroupsHaveMoved(
     stores.push(...page.filter(({ keyIndex }) => keyIndex === 'events'));
   const sources = sourcesAmong(stores, configs[COPY_SOURCE]).map((each) => each.name);
   if (sources.length === 0) return;
-  for await (const { groupId, partitions } of groupsThatFollowCopies(admin, { signal })) {
+  for (const { groupId, partitions } of await readingGroups(admin, { signal })) {
     const hasMoved = partitions.some(({ topic, offset }) => topic === name && offset >= 0);
     const old = partitions.find(({ topic }) => sources.includes(topic))?.topic;
     if (hasMoved || old === undefined) continue;
@@ -139,7 +139,7 @@ async function checkGroupsInBoth(
     ? parseCutover(copy.configs[COPY_CUTOVER])?.sourceEnds
     : [];
   if (ends === undefined) return;
-  for await (const { groupId, partitions } of groupsThatFollowCopies(client.admin(), { signal })) {
+  for (const { groupId, partitions } of await readingGroups(client.admin(), { signal })) {
     const readsAdded = partitions.some(
       ({ topic, partition, offset, memberId }) =>
         topic === from && (memberId !== '' || offset > (ends[partition] ?? -1)),

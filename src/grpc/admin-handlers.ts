@@ -252,6 +252,7 @@ const describeTopic = (topic: TopicView): messages.TopicDescription => ({
   topicId: topic.topicId,
   internal: topic.isInternal,
   keyIndex: topic.keyIndex,
+  isProtected: topic.isProtected,
   compressionType: topic.compressionType,
   restore: topic.restore,
   partitions: topic.partitions.map((partition, index) => {

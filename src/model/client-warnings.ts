@@ -85,7 +85,7 @@ export const WARNING_PHRASES = [
   'loses the last user who may work on',
   'a history waits to be undeleted',
   'in use was restored from a backup of',
-  'and this client could not set it',
+  'keys move to other partitions',
   'gets the copied events twice if it subscribes to both',
   'has records that are not dead letters of this queue',
   'the redrive returns erase markers',

@@ -5,6 +5,7 @@ import type {
   TopicChoice,
 } from '../../controller/topics/change-topics.ts';
 import type { CreatedTopic, NewTopic } from '../../controller/topics/create-topics.ts';
+import { hasVersions } from '../../controller/topics/keyed-topics.ts';
 import { rememberedTable, tableOfStore } from '../../controller/topics/snapshot-tables.ts';
 import type { TopicLogConfig } from '../../log/topic-config.ts';
 import {
@@ -45,6 +46,8 @@ export interface TopicView {
    * settings.
    */
   readonly keyIndex: string | undefined;
+  /** Only of a store or table, for the same reason. */
+  readonly isProtected?: boolean | undefined;
   readonly compressionType: string | undefined;
   /** It parses the topic's settings, which is too slow for a list of all topics. */
   maxBatchBytes(): number;
@@ -282,6 +285,9 @@ const viewOf = (image: MetadataImage, topic: TopicImage, defaults: TopicLogConfi
   // Tools hide internal topics, and applications such as Debezium use the prefix too.
   isInternal: COORDINATOR_TOPICS.has(topic.name) || queueOfRedriveTopic(topic.name) !== undefined,
   keyIndex: topic.configs.get('key.index'),
+  ...(hasVersions(topic.configs) && {
+    isProtected: topic.configs.get('deletion.protection') === 'true',
+  }),
   compressionType: activeCompression(topic.configs),
   maxBatchBytes() {
     const { maxMessageBytes, segmentBytes } = logConfigOf(image, topic.configs, defaults).config;

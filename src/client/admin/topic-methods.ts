@@ -1,4 +1,3 @@
-import type { Warning } from '../../model/client-warnings.ts';
 import { replicationFactorOf } from '../../model/replication-factor.ts';
 import { INHERITED_SETTINGS, snapshotTableOf } from '../../model/snapshot-table.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
@@ -27,31 +26,27 @@ const topicNames = {
   configs: true,
 } as const;
 
+const PROTECTION = 'deletion.protection';
+
 const keyedNames = ['partitionCount', 'replicationFactor', 'configs', 'force'];
 
 export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
-  /** A service that creates its topic at each start cannot tell what it has got, nor protect it. */
-  async function afterDeclaring(
-    name: string,
-    isNew: boolean,
-    { configs, signal }: KeyedTopicOptions,
-  ): Promise<void> {
+  /** A service that creates its topic at each start cannot tell what it has got. */
+  async function warnOfHistory(name: string, { signal }: KeyedTopicOptions): Promise<void> {
     const limits = { ...BRIEFLY, ...(signal && { signal }) };
     const deleted = (await orNothing(admin.listDeletedTopics(limits))) ?? [];
     for (const text of replacedHistories(deleted.filter((each) => each.name === name)))
       calls.logger.warn({}, text);
-    const key = 'deletion.protection';
-    if (isNew || `${configs?.[key]}` !== 'true') return;
-    const [found] =
-      (await orNothing(admin.describeConfigs([name], { ...limits, keys: [key] }))) ?? [];
-    if (found === undefined || found.error !== undefined) return;
-    if (found.entries.some((entry) => entry.name === key && entry.value === 'true')) return;
-    // A service that may not change settings must still start.
-    const change = { name, set: { [key]: 'true' } };
-    const [changed] = (await orNothing(admin.alterConfigs([change], limits))) ?? [];
-    if (changed !== undefined && changed.error === undefined) return;
-    const text: Warning = `${name} exists without ${key}, and this client could not set it; run "varve topic alter ${name} --config ${key}=true"`;
-    calls.logger.warn({}, text);
+  }
+
+  async function protect(name: string, call: CallOptions): Promise<void> {
+    try {
+      await admin.alterConfigs([{ name, set: { [PROTECTION]: 'true' } }], call).then(only);
+    } catch (cause) {
+      if (!VarveError.is(cause)) throw cause;
+      const message = `${name} exists without ${PROTECTION}; run "varve topic alter ${name} --config ${PROTECTION}=true", as this client could not: ${cause.message}`;
+      throw new VarveError(cause.code, message, { cause, retriable: cause.retriable });
+    }
   }
 
   /**
@@ -82,8 +77,11 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
     const existing = await admin.describeTopic(name, call);
     const found = existing.keyIndex ?? 'none';
     const count = existing.partitions.length;
-    if (found === kind && count === (options.partitionCount ?? count))
+    if (found === kind && count === (options.partitionCount ?? count)) {
+      if (`${configs[PROTECTION]}` === 'true' && existing.isProtected === false)
+        await protect(name, call);
       return { topic: summaryOf(existing), configs, isNew: false };
+    }
     const difference =
       found === kind
         ? `${count} partitions, not ${partitionCount}`
@@ -148,7 +146,7 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
       calls.check('createEventStore', options, ...keyedNames, 'snapshots');
       const { snapshots = false, ...ofEvents } = options;
       const { topic, configs, isNew } = await createKeyed(name, 'events', ofEvents);
-      await afterDeclaring(name, isNew, options);
+      await warnOfHistory(name, options);
       if (!snapshots) return topic;
       const { signal, timeoutMs } = ofEvents;
       const call = { ...(signal && { signal }), ...(timeoutMs && { timeoutMs }) };
@@ -172,8 +170,8 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
 
     async createTable(name, options = {}) {
       calls.check('createTable', options, ...keyedNames);
-      const { topic, isNew } = await createKeyed(name, 'table', options);
-      await afterDeclaring(name, isNew, options);
+      const { topic } = await createKeyed(name, 'table', options);
+      await warnOfHistory(name, options);
       return topic;
     },
 
@@ -240,7 +238,7 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
       const outcomes = (await calls.withinQuota(topics, call, options)).map(topicOutcome);
       if (outcomes.every(({ error }) => error !== undefined)) return outcomes;
       const limits = { ...BRIEFLY, ...(options.signal && { signal: options.signal }) };
-      const groups = (await orNothing(Array.fromAsync(readingGroups(admin, limits)))) ?? [];
+      const groups = (await orNothing(readingGroups(admin, limits))) ?? [];
       return outcomes.map((outcome) => {
         const warning = outcome.error ? undefined : warningOfLag(outcome.name, groups);
         if (warning === undefined) return outcome;

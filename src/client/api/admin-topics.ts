@@ -88,6 +88,8 @@ export interface TopicDescription {
   readonly internal: boolean;
   /** The setting `key.index`, if the topic has set it. */
   readonly keyIndex?: string | undefined;
+  /** Of an event store or table: whether it has `deletion.protection`. */
+  readonly isProtected?: boolean | undefined;
   /**
    * Set if the topic was restored from a backup, or imported from Kafka. It has the records of each origin before those
    * `ends`, by partition.
@@ -185,7 +187,7 @@ export interface TopicMethods {
    * Creates a topic for `client.table`, unless it exists. Fails with TOPIC_ALREADY_EXISTS if it is
    * of another kind, or has another `partitionCount` than the given one. While a deleted store or
    * table of this name can be undeleted, it needs `force`. One that exists keeps its settings, but
-   * gets a `deletion.protection` that `configs` turns on.
+   * gets a `deletion.protection` that `configs` turns on. The call fails if it cannot set that.
    */
   createTable(name: string, options?: KeyedTopicOptions): Promise<CreatedTopic>;
 

@@ -260,3 +260,17 @@ test('an undelete cannot take the table away from a protected store', async () =
   await run(admin.undeleteTopic('s', { newName: 'other', configs: PROTECTED }));
   await expect(run(admin.undeleteTopic('s.snapshots'))).rejects.toThrow('deletion.protection');
 });
+
+test('a service that names deletion.protection starts only if its store has it', async () => {
+  const { run, failure, admin, user, pass } = await securedWorld();
+  await run(admin.createEventStore('s'));
+  const service = (await user('app', { producer: 's' })).admin();
+  const start = () => service.createEventStore('s', { configs: PROTECTED });
+  expect(await failure(start())).toMatchObject({
+    code: 'TOPIC_AUTHORIZATION_FAILED',
+    message: expect.stringContaining('varve topic alter s --config deletion.protection=true'),
+  });
+  await run(admin.createEventStore('s', { configs: PROTECTED }));
+  await pass(100);
+  await run(start());
+});

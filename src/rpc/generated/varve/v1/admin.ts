@@ -206,6 +206,7 @@ export interface TopicDescription {
   readonly partitions: readonly PartitionDescription[];
   readonly keyIndex?: string | undefined;
   readonly compressionType?: string | undefined;
+  readonly isProtected?: boolean | undefined;
   readonly maxBatchBytes?: number | undefined;
   readonly restore?: TopicRestore | undefined;
 }

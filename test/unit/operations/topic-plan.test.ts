@@ -9,6 +9,8 @@ async function world() {
   const admin = context.session.admin;
   await cluster.run(admin.createQueue('q', { topics: ['t'], order: 'key' }));
   await send(3);
+  // Until then some leaders have not loaded their jobs, and do not count them.
+  await made.pass(1_000);
   const connect = () => context.connect();
   const command = async (line, input = '') => {
     const args = [...line.split(' '), '--json', '--yes'].filter(

@@ -141,9 +141,6 @@ test('methods for one thing throw its error, or give it without one', async () =
   });
   const working = setUp({ topics: [{ name: 'orders' }] });
   expect(await working.admin.deleteTopic('orders')).toBeUndefined();
-  expect(await working.admin.createPartitions([{ name: 'orders', totalCount: 9 }])).toEqual([
-    { name: 'orders', error: undefined },
-  ]);
 });
 
 test('deleted records are answered with what is left', async () => {

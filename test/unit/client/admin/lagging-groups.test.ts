@@ -11,7 +11,7 @@ test('more partitions warn of each group that lags, and of no other', async () =
   const warning = expect.stringMatching(/^(?!.*quick).*group slow, which lags/);
   expect(await grow({ validateOnly: true })).toMatchObject([{ warning }]);
   expect(warnings()).toEqual([]);
-  await grow();
+  expect(await grow()).toEqual([{ name: 't', error: undefined, warning }]);
   expect(warnings()).toEqual([warning]);
   await grow();
   expect(warnings()).toHaveLength(1);

@@ -5,7 +5,7 @@ const place = { topic: 't', partition: 0 };
 
 test('takes a broker out of the cluster, and another one into the quorum', async () => {
   const { call, make, preview, cluster, pass } = await consoleWorld([1, 2, 3]);
-  await expect(preview('drainBroker', { nodeId: 3 })).rejects.toThrow('3 of 3 failed');
+  await expect(preview('drainBroker', { nodeId: 3 })).rejects.toThrow('3 of 3 items');
   await make('setReplicationFactor', { topic: 't', replicationFactor: 2 });
   await make('drainBroker', { nodeId: 3 });
   await make('transferLeadership', { nodeId: 2 });

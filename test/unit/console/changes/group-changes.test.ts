@@ -12,7 +12,7 @@ test('a reset sets the offsets of its preview, although more messages have come'
   await call('confirm', { token });
   expect((await call('group', { group: 'g' })).lag).toBe(3);
   await expect(preview('resetOffsets', { group: 'g', to: { offset: 9 } })).rejects.toThrow(
-    '3 of 3 failed. t-0 has offsets from 0 to 3',
+    't-0 has offsets from 0 to 3, not 9 (3 of 3 items have failed)',
   );
 });
 

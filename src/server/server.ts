@@ -356,7 +356,7 @@ export class Server {
         accessConfig: access.accessConfig,
         loginConfig: access.loginConfig,
         audit: access.audit,
-        whyNotEnforce: () => this.#peers?.gate.whyNotEnforce,
+        whyNotEnforce: () => this.#peers?.gate.whyNotSwitch,
         background: makeBackground(logger, metrics),
         sessionTimeoutMs: parseSettings(controllerSettings, options.settings).sessionTimeoutMs,
         pauseStats: this.#pauses,

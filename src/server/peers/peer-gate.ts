@@ -40,6 +40,8 @@ export interface PeerGateOptions
 
 const { key: PRINCIPALS } = serverSettings.peerPrincipals;
 const SHARED_AUTHORITY = `the authority of the nodes (peer.tls.ca.file) also signs clients, who could pass for nodes: list the nodes in ${PRINCIPALS}, or give them an authority of their own`;
+const OPEN_LISTENER =
+  'whoever reaches the peer listener without TLS could still do everything: set peer.tls.cert.file, peer.tls.key.file and peer.tls.ca.file on all nodes, with peer.tls.mode=required';
 
 /**
  * Decides which certificates the peer listener takes. Whoever gets in there may do everything.
@@ -83,6 +85,19 @@ export class PeerGate {
 
   get whyNotEnforce(): string | undefined {
     return this.#isShared && this.#listed.size === 0 ? SHARED_AUTHORITY : undefined;
+  }
+
+  /** Why a running cluster must not be switched to `enforce`. No node stops for an open listener. */
+  get whyNotSwitch(): string | undefined {
+    return this.whyNotEnforce ?? (this.#isOpen ? OPEN_LISTENER : undefined);
+  }
+
+  /** Whether other machines get in without a certificate. */
+  get #isOpen(): boolean {
+    const { tls, peerTlsMode, peerListener } = this.#options;
+    return (
+      (tls === undefined || peerTlsMode !== 'required') && mustKnowCallers(peerListener, false)
+    );
   }
 
   /** Call it with each image of the metadata. */
@@ -136,10 +151,9 @@ export class PeerGate {
 
   /** Rights are enforced from now on, or with other certificates. */
   #tighten(): void {
-    const { tls, peerTlsMode, peerListener } = this.#options;
-    if ((tls === undefined || peerTlsMode !== 'required') && mustKnowCallers(peerListener, false))
+    if (this.#isOpen)
       this.#logger.warn(
-        { listener: peerListener },
+        { listener: this.#options.peerListener },
         'rights are enforced, but whoever reaches the peer listener without TLS may do everything',
       );
     if (this.whyNotEnforce === undefined) return;

@@ -167,3 +167,19 @@ test.each([
   expect(await problems(1)).toEqual([]);
   expect(await upgrade()).toMatchObject({ metadataVersion: 9 });
 });
+
+test('rights are not switched on while strangers can pass for nodes', async () => {
+  const cluster = new ServerCluster(1, [1]);
+  const open = {
+    insecure: 'true',
+    'peer.listener': '192.0.2.1:9093',
+    'controller.quorum.voters': '1@192.0.2.1:9093',
+  };
+  const { broker } = await cluster.run(cluster.start(1, open));
+  const api = broker!.api.as({ ...nodeCaller, signal: new AbortController().signal });
+  const switching = api.alterBrokerConfigs([{ name: '', set: ENFORCE, unset: [] }], false);
+  await expect(cluster.run(switching)).rejects.toThrow(/stays off, as whoever reaches the peer/);
+  await cluster.stop(1);
+  const { broker: enforcing } = await cluster.run(cluster.start(1, { ...open, ...ENFORCE }));
+  expect(enforcing!.services.access.mode).toBe('enforce');
+});

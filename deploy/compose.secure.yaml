@@ -9,6 +9,7 @@
 #
 # Clients trust $SECRETS/client/ca.crt, and log in as admin or as a user that admin creates.
 # Kafka's clients use SASL_SSL. The console is at https://127.0.0.1:9644.
+# Prometheus logs in there, as prometheus/prometheus.yaml shows.
 
 # The nodes run as another user, and read the secrets through your group.
 x-secure: &secure
@@ -39,7 +40,6 @@ x-secure: &secure
     VARVE_KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: HOST:SASL_SSL,CONTAINERS:SASL_SSL
     VARVE_HTTP_TLS_CERT_FILE: /etc/varve/server/tls.crt
     VARVE_HTTP_TLS_KEY_FILE: /etc/varve/server/tls.key
-    VARVE_HTTP_INSECURE: "true"
 
 services:
   varve-1: *secure

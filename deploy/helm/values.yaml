@@ -34,12 +34,13 @@ tls:
 access:
   # true enforces rights, and lets clients log in with passwords and tokens, too. Kafka's clients do that
   # with SASL_SSL at port 9094. It needs tls.enabled. Commands in a pod may do everything, as they use the
-  # certificate of serverSecret: name its subject in superUsers.
+  # certificate of serverSecret: name its subject in superUsers. Port 9644 then has TLS, and /metrics
+  # needs a login: see podMonitor.loginSecret.
   enabled: false
   superUsers: ["User:admin", "User:CN=varve-server"]
   # A secret with access.yaml, and with the password files that it names. Empty: no first users.
   secret: ""
-  # true serves the console, with its login. Port 9644 then has TLS, also for Prometheus.
+  # true serves the console, with its login.
   console: false
   # true mounts the token and ca.crt of the pods' service account. With them the nodes fetch the keys of
   # Kubernetes' issuer, so that clients can log in as service accounts.
@@ -84,6 +85,9 @@ external:
 # objects, such as {release: prometheus}.
 podMonitor:
   enabled: false
+  # With access.enabled: a secret with the keys username and password, of a user that may describe the
+  # cluster.
+  loginSecret: ""
   labels: {}
 # The alerts cover all clusters that a Prometheus scrapes, so enable them in only one release.
 prometheusRule:

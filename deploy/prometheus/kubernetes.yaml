@@ -4,6 +4,10 @@ rule_files: [alerts.yaml]
 scrape_configs:
   - job_name: varve
     scrape_interval: 15s
+    # For nodes that enforce rights. The user needs: varve acl grant prometheus --operation Describe --cluster
+    # scheme: https
+    # tls_config: { ca_file: varve-ca.crt, server_name: varve-0.varve-nodes.default.svc.cluster.local }
+    # basic_auth: { username: prometheus, password_file: varve.password }
     kubernetes_sd_configs:
       - role: pod
         selectors:

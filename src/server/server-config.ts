@@ -122,7 +122,7 @@ export const serverSettings: SettingGroup<ServerConfig> = {
   httpInsecure: setting.boolean({
     key: 'http.insecure',
     default: false,
-    doc: 'Allows an HTTP listener beyond loopback: anybody who reaches it can read metrics and health. `insecure` allows it, too.',
+    doc: 'Lets anybody who reaches the HTTP listener read the metrics and the details of health checks, which name topics and groups. `insecure` does so, too. Otherwise other machines need a login for metrics.',
   }),
   httpTlsCertFile: setting.text({
     key: 'http.tls.cert.file',

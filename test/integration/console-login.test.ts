@@ -1,9 +1,12 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
-import { copyFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
+import { get } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { TLSSocket } from 'node:tls';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { TemporaryFolder } from '../support/processes.ts';
@@ -139,6 +142,16 @@ test('the listener takes a renewed certificate', async () => {
   expect(await statusOf(node.browser())).toBe(401);
 });
 
+/** All connections that this process accepts during the test seem to come from there. */
+function comeFrom(address: string): void {
+  const disguise = (accepted: unknown): void =>
+    void Object.defineProperty((accepted as { socket: object }).socket, 'remoteAddress', {
+      value: address,
+    });
+  subscribe('net.server.socket', disguise);
+  onTestFinished(() => void unsubscribe('net.server.socket', disguise));
+}
+
 test.each([
   ['false', '192.0.2.1', 403],
   ['false', '127.0.0.6', 403],
@@ -148,16 +161,45 @@ test.each([
   'with http.insecure=%s, %s gets %i for metrics, and no console',
   async (insecure, from, status) => {
     await using node = await consoleNode({ 'http.insecure': insecure });
-    const disguise = (accepted: unknown): void =>
-      void Object.defineProperty((accepted as { socket: object }).socket, 'remoteAddress', {
-        value: from,
-      });
-    subscribe('net.server.socket', disguise);
-    onTestFinished(() => void unsubscribe('net.server.socket', disguise));
+    comeFrom(from);
     expect((await fetch(`${node.server.consoleUrl}metrics`)).status).toBe(status);
     expect((await node.browser().call('topics')).text).toContain('only its own machine');
   },
 );
+
+test('another machine gets the status of health checks, and no names', async () => {
+  await using node = await consoleNode();
+  comeFrom('192.0.2.1');
+  const paths = ['healthz', 'readyz', 'readyz/replicas?unless-waiting'];
+  const responses = await Promise.all(paths.map((path) => fetch(node.server.consoleUrl + path)));
+  expect(responses.map(({ status }) => status)).toEqual([200, 200, 200]);
+  expect(await Promise.all(responses.map((each) => each.json()))).toEqual([
+    { healthy: true },
+    { ready: true },
+    { ready: true },
+  ]);
+});
+
+test('another machine gets metrics with a login that may describe the cluster', async () => {
+  await using node = await consoleNode({
+    'http.tls.cert.file': pem('server.crt'),
+    'http.tls.key.file': pem('server.key'),
+  });
+  await node.admin.createTopic({ name: 'salaries' });
+  await node.admin.grant({ user: 'ann', operation: 'Describe', cluster: true });
+  const disguise = { value: '192.0.2.1', configurable: true };
+  Object.defineProperty(TLSSocket.prototype, 'remoteAddress', disguise);
+  onTestFinished(() => void Reflect.deleteProperty(TLSSocket.prototype, 'remoteAddress'));
+  const scrape = async (auth?: string) => {
+    const options = { ca: readFileSync(pem('ca.crt')), agent: false, auth };
+    const [response] = await once(get(`${node.server.consoleUrl}metrics`, options), 'response');
+    return [response.statusCode, (await text(response)).includes('salaries')];
+  };
+  expect(await scrape()).toEqual([401, false]);
+  expect(await scrape('ann:wrong')).toEqual([401, false]);
+  expect(await scrape(`bob:${passwordOf('bob')}`)).toEqual([403, false]);
+  expect(await scrape(`ann:${passwordOf('ann')}`)).toEqual([200, true]);
+});
 
 describe('OpenID Connect', async () => {
   const [keys, otherKeys] = [await generateKeyPair('RS256'), await generateKeyPair('RS256')];

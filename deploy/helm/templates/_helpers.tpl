@@ -37,7 +37,6 @@ grpc.advertised.listener: $(POD_NAME).{{ $domain }}:9095
 kafka.listeners: {{ $protocol }}://0.0.0.0:9092{{ if .Values.access.enabled }},SASL_SSL://0.0.0.0:9094{{ end }}
 kafka.advertised.listeners: {{ $protocol }}://$(POD_NAME).{{ $domain }}:9092{{ if .Values.access.enabled }},SASL_SSL://$(POD_NAME).{{ $domain }}:9094{{ end }}
 http.listener: 0.0.0.0:9644
-http.insecure: true
 {{- if (.Values.httpApi).enabled }}
 http.api.listener: 0.0.0.0:9096
 {{- end }}
@@ -62,13 +61,13 @@ insecure: true
 access.mode: enforce
 super.users: {{ join ";" .Values.access.superUsers | quote }}
 grpc.tls.client.auth: requested
+http.tls.cert.file: /etc/varve/server/tls.crt
+http.tls.key.file: /etc/varve/server/tls.key
+console.enable: {{ .Values.access.console | ternary "true" "false" | quote }}
+{{- else }}
+http.insecure: true
 {{- end }}
 {{- if .Values.access.secret }}
 access.file: /etc/varve/access/access.yaml
-{{- end }}
-{{- if .Values.access.console }}
-console.enable: true
-http.tls.cert.file: /etc/varve/server/tls.crt
-http.tls.key.file: /etc/varve/server/tls.key
 {{- end }}
 {{- end }}

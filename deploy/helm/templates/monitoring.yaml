@@ -14,7 +14,11 @@ spec:
   podMetricsEndpoints:
     - port: http
       interval: 15s
-      {{- if .Values.access.console }}
+      {{- if .Values.access.enabled }}
+      {{- $login := required "with access.enabled, podMonitor.loginSecret must name a secret with the username and password of Prometheus" .Values.podMonitor.loginSecret }}
+      basicAuth:
+        username: {name: {{ $login }}, key: username}
+        password: {name: {{ $login }}, key: password}
       scheme: https
       tlsConfig:
         ca: {secret: {name: {{ .Values.tls.serverSecret }}, key: ca.crt}}

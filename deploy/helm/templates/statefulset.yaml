@@ -7,7 +7,7 @@
 {{- if and (or .Values.access.secret .Values.access.console) (not .Values.access.enabled) }}
 {{- fail "access.secret and access.console need access.enabled" }}
 {{- end }}
-{{- $scheme := ternary ", scheme: HTTPS" "" .Values.access.console }}
+{{- $scheme := ternary ", scheme: HTTPS" "" .Values.access.enabled }}
 {{- $settings := include "varve.settings" . | fromYaml }}
 {{- $tiers := .Values.tiers | default dict }}
 {{- with $tiers.url }}{{ $_ := set $settings "remote.storage.url" . }}{{ end }}

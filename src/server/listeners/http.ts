@@ -47,8 +47,13 @@ export interface HttpSources {
   readonly tls?: TlsOptions | undefined;
   /** People on other machines use the console, so there are more connections. */
   readonly isShared?: boolean;
-  /** Metrics and health are only for this machine. */
-  readonly hidesPages?: boolean;
+  /**
+   * Decides whether another machine gets the metrics. If it is set, other machines get only the
+   * status of a health check, without reasons or names.
+   */
+  readonly refusalOfScrape?:
+    | ((request: IncomingMessage) => Promise<Response | undefined>)
+    | undefined;
 }
 
 export interface HttpEndpoint {
@@ -199,12 +204,11 @@ async function route(
   if (request.method !== 'GET' && request.method !== 'HEAD') {
     return json(405, { error: 'this page can only be read, use GET' });
   }
-  if (sources.hidesPages && !isFromOwnMachine(request.socket)) {
-    return json(403, {
-      error: 'other machines read metrics and health only with http.insecure=true',
-    });
-  }
-  return page(sources, new URLSearchParams(request.url!.slice(path.length)));
+  const show = () => page(sources, new URLSearchParams(request.url!.slice(path.length)));
+  if (sources.refusalOfScrape === undefined || isFromOwnMachine(request.socket)) return show();
+  if (page === exposeMetrics) return (await sources.refusalOfScrape(request)) ?? show();
+  const { status } = await show();
+  return json(status, { [path === '/healthz' ? 'healthy' : 'ready']: status === 200 });
 }
 
 type Page = (sources: HttpSources, query: URLSearchParams) => Response | Promise<Response>;

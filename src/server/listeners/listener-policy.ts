@@ -138,18 +138,6 @@ export function checkPeerListener(
   checkAdvertised(advertised, PEER_KEYS);
 }
 
-/**
- * Refuses an HTTP listener beyond loopback unless `insecure` is set, as metrics and health have no
- * login. With TLS it may serve other machines the console alone.
- */
-export function checkHttpListener(listener: string, insecure: boolean, hasTls = false): void {
-  if (isLoopback(parseAddress(listener).host) || insecure || hasTls) return;
-  throw new SettingError(
-    'http.listener',
-    `${listener} can be reached from other machines, and anybody there could read metrics and health: listen on 127.0.0.1, or set http.insecure=true to let them; with http.tls.cert.file and http.tls.key.file they get only the console`,
-  );
-}
-
 const WILDCARDS: ReadonlySet<string> = new Set(['0.0.0.0', '::']);
 
 /** Refuses to advertise an address, such as 0.0.0.0, to which clients cannot connect. */

@@ -33,9 +33,10 @@ import { type HttpEndpoint, type Readiness, serveHttp } from './http.ts';
 import type { HttpApiListener } from './http-api-listener.ts';
 import type { KafkaServer } from './kafka-server.ts';
 import type { ListenerPlan } from './listener-plan.ts';
-import { checkHttpListener, mustKnowCallers } from './listener-policy.ts';
+import { mustKnowCallers } from './listener-policy.ts';
 import { listening } from './listening.ts';
 import { RecordCalls } from './record-calls.ts';
+import { refusalOfScrape } from './scrape-login.ts';
 
 export interface ListenersDeps {
   readonly env: Env;
@@ -90,7 +91,6 @@ export class Listeners {
       { env, logger, serving },
     );
     const isOpen = insecure || httpInsecure;
-    checkHttpListener(httpListener, isOpen, this.console.hasTls);
     await this.console.open(loginConfig);
     const endpoint = serveHttp(httpListener, {
       metrics,
@@ -100,7 +100,7 @@ export class Listeners {
       console: this.console,
       tls: tls.http,
       isShared: this.console.hasTls,
-      hidesPages: !isOpen,
+      refusalOfScrape: isOpen ? undefined : (request) => refusalOfScrape(request, serving()),
     });
     this.http = await listening('http.listener', httpListener, endpoint);
   }

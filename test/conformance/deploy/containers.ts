@@ -44,6 +44,8 @@ interface Hosts extends AsyncDisposable {
 
 interface Container extends ChrootOptions {
   readonly hostname: string;
+  /** Whether a settings file gives the HTTP listener a certificate. */
+  readonly hasHttpTls?: boolean;
   /** Missing for the command of the image. */
   readonly command?: readonly string[];
   /** Missing for the health check of the image. */
@@ -88,10 +90,12 @@ async function withContainers(
     stack.use(new Daemon(line(at, command))),
   );
   for (const [at, node] of nodes.entries()) {
-    const hasTls = 'VARVE_HTTP_TLS_CERT_FILE' in containers[at]!.env;
+    const { env, hasHttpTls: hasTls = 'VARVE_HTTP_TLS_CERT_FILE' in env } = containers[at]!;
     await node.ready(() =>
       (hasTls ? getOverTls : get)(`http${hasTls ? 's' : ''}://${wires.host(at + 1)}:${probe}`),
     );
+    // Only the secured deployments have TLS there.
+    if (hasTls) await rejects(getOverTls(`https://${wires.host(at + 1)}:9644/metrics`), /401/);
     doesNotMatch(node.log, /a variable is ignored|do not go together/);
   }
   const { healthCheck = image.commands['HEALTHCHECK']! } = containers[0]!;
@@ -349,7 +353,8 @@ async function runUnit(hosts: Hosts, isSecure: boolean): Promise<void> {
       execFileSync('sh', ['-ec', script], { cwd: certificates });
     }
     const mounts = { '/etc/varve': etc, '/var/lib/varve': newVolume(hosts) };
-    return { hostname, command, env: {}, mounts };
+    // systemd does not run the health check of an image.
+    return { hostname, command, env: {}, mounts, hasHttpTls: isSecure, healthCheck: [] };
   });
   await withContainers(hosts, machines, '9644/readyz', async (exec) => {
     const client = '/etc/varve/client';

@@ -54,7 +54,7 @@ async function prepare(folder: string): Promise<Site> {
   );
   for (const node of cluster.nodes.values()) {
     const listener = `127.0.0.1:${await freePort()}`;
-    node.variables = { VARVE_HTTP_API_LISTENER: listener, VARVE_HTTP_INSECURE: 'true' };
+    node.variables = { VARVE_HTTP_API_LISTENER: listener };
   }
   await cluster.start(1, 2, 3);
   return owning(stack, { folder, cluster });
@@ -135,23 +135,6 @@ export const haproxySuite: Suite<Site> = {
     'all kinds of clients go on while each node is killed once': async (site) => {
       await using proxy = await startProxy(site, CONFIG);
       await workThroughKills(site.cluster, proxy.client);
-    },
-    'without http.insecure, the health check gets 403': async (site) => {
-      const node = site.cluster.node(3);
-      await node.stop();
-      node.variables = {
-        ...node.variables,
-        VARVE_HTTP_INSECURE: 'false',
-        VARVE_HTTP_TLS_CERT_FILE: `${site.folder}/server/tls.crt`,
-        VARVE_HTTP_TLS_KEY_FILE: `${site.folder}/server/tls.key`,
-      };
-      await site.cluster.start(3);
-      const config = CONFIG.replace(
-        /varve-3:9095.*/,
-        '$& check-ssl ca-file /etc/varve/server/ca.crt',
-      );
-      await using proxy = await startProxy(site, config);
-      await until('node 3 is down', () => /varve-3 is DOWN.*code: 403/.test(proxy.daemon.log));
     },
   },
 };

@@ -229,8 +229,12 @@ export const kubernetesSuite: Suite<ApiServer> = {
       const [nodes] = objectsOf(chart, 'StatefulSet');
       strictEqual(nodes.spec.template.metadata.labels[monitor.spec.jobLabel], 'varve');
 
-      const access = { enabled: true, console: true };
-      const withTls = await renderChart({ podMonitor: { enabled: true }, access });
+      const access = { enabled: true };
+      await rejects(renderChart({ podMonitor: { enabled: true }, access }), /loginSecret/);
+      const podMonitor = { enabled: true, loginSecret: 'prometheus' };
+      const withTls = await renderChart({ podMonitor, access });
+      strictEqual(withTls.includes('VARVE_HTTP_INSECURE'), false);
+      match(withTls, /basicAuth:/);
       await api.validate(withTls, 5);
       match(withTls, /scheme: https/);
     },

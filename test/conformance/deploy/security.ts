@@ -1,5 +1,8 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from 'node:assert/strict';
+import { once } from 'node:events';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import http from 'node:http';
+import https from 'node:https';
 import { parse } from 'yaml';
 import { connect } from '../../../src/client/main.ts';
 import { until } from '../../support/cluster-processes.ts';
@@ -107,8 +110,13 @@ async function secureRunning(outer: Site): Promise<void> {
     for (const id of ids) {
       strictEqual(await nodes.get(id)!.interrupt(), 0);
       await start(id);
-      const probe = `http://${all('127.0.0.1:9644')[id - 1]}/readyz/replicas`;
-      await until(`node ${id} is in sync`, async () => (await fetch(probe)).ok);
+      const hasTls = 'http.tls.cert.file' in settings;
+      const probe = `${hasTls ? 'https' : 'http'}://${all('localhost:9644')[id - 1]}/readyz/replicas`;
+      const options = { family: 4, ca: readFileSync(`${site.folder}/tls/client/ca.crt`) };
+      await until(`node ${id} is in sync`, async () => {
+        const [response] = await once((hasTls ? https : http).get(probe, options), 'response');
+        return response.resume().statusCode === 200;
+      });
       await load.goOn(100);
     }
   };

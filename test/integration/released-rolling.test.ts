@@ -27,7 +27,6 @@ function secure(folder: string) {
   writeFileSync(`${folder}/admin.json`, JSON.stringify(admin));
   mkdirSync(`${folder}/bucket`);
   const settings = {
-    'access.mode': 'enforce',
     'access.file': `${folder}/access.yaml`,
     'super.users': 'User:admin',
     'peer.tls.cert.file': tls('node.crt'),
@@ -113,7 +112,11 @@ test('a rolling upgrade from the last release, and a rollback, fail no send', SL
   const { options, flags, asAdmin, asShop, configs } = secure(cluster.folder.path);
   const released = releasedProgram(cluster.folder.path);
   for (const id of IDS) (await cluster.add(id, ...LONG_SESSIONS, ...options)).program = released;
-  for (const node of cluster.nodes.values()) node.kafkaAddress = '';
+  for (const node of cluster.nodes.values()) {
+    node.kafkaAddress = '';
+    node.variables = { VARVE_ACCESS_MODE: 'enforce' };
+  }
+  cluster.node(2).variables = { VARVE_ACCESS_MODE: 'enforce', VARVE_LOG_RETENTION_MS: '-1' };
   await cluster.start(...IDS);
   const brokers = IDS.map((id) => cluster.node(id).address);
   await using older = await releasedClient(cluster.folder.path).connect({ brokers, ...asShop });
@@ -131,8 +134,17 @@ test('a rolling upgrade from the last release, and a rollback, fail no send', SL
   await roll(released);
   await roll(undefined);
   await finishUpgrade(newer);
-  await roll(undefined, [1]);
+  // The cluster keeps the rights and the longest retention, although no node names them any more.
+  for (const node of cluster.nodes.values()) node.variables = {};
+  await roll(undefined);
   await load.expectStored(newer);
+  for (const broker of brokers) {
+    const stranger = connect({ brokers: [broker], tls: asShop.tls });
+    await expect(stranger).rejects.toThrow('needs a login');
+  }
+  await expect(older.admin().deleteTopic('t')).rejects.toThrow('lacks the right');
+  const [{ entries }] = await newer.admin().describeConfigs(['t'], { keys: ['retention.ms'] });
+  expect(entries).toMatchObject([{ value: '-1' }]);
   const { partitions } = await newer.admin().describeTiers();
   expect(partitions.map(({ evictedTo }) => evictedTo > 0)).toEqual([true, true, true]);
   for (const args of [

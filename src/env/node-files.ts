@@ -95,6 +95,11 @@ export class NodeFiles implements FileSystem {
     }
   }
 
+  async closeToOthers(path: string): Promise<void> {
+    const { mode } = await call<fs.Stats>('stat', path, (done) => fs.stat(path, done));
+    await call<void>('change the mode of', path, (done) => fs.chmod(path, mode & 0o7770, done));
+  }
+
   rename(from: string, to: string): Promise<void> {
     return call<void>(renameAction(to), from, (done) => fs.rename(from, to, done));
   }

@@ -131,6 +131,8 @@ export interface FileSystem {
   stat(path: string): Promise<FileStat | undefined>;
   /** Makes one folder. Its parent must exist. Does nothing if the folder exists already. */
   makeDirectory(path: string): Promise<void>;
+  /** Takes all rights on a path from users outside its owner and group. Only real disks have it. */
+  closeToOthers?(path: string): Promise<void>;
   /** Atomic. Replaces a file at `to`, or moves a folder to a name that is free. */
   rename(from: string, to: string): Promise<void>;
   removeFile(path: string): Promise<void>;

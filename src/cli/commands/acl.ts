@@ -63,9 +63,14 @@ export function addAcl(program: Command, context: CommandContext): void {
         if (doubt !== undefined) context.errors.tell(`warning: ${printable(doubt)}\n`);
       if (mode === 'audit')
         context.errors.tell('access.mode is audit, so no ACL is enforced yet\n');
-      // The names of certificates and tokens have = or :, and no list of them exists.
+      // A misspelt grant shows at its first use, and a denial never. The names of certificates and
+      // tokens have = or :, and no list of them exists.
       const isPlain = !/[=:*]|^ANONYMOUS$/.test(user);
-      if (isPlain && !(await admin.listUsers(call)).some(({ name }) => name === user))
+      if (
+        options.deny &&
+        isPlain &&
+        !(await admin.listUsers(call)).some(({ name }) => name === user)
+      )
         context.errors.tell(`note: no user with a password is named ${printable(user)}\n`);
       return { json: acls, text: table(acls) };
     }),

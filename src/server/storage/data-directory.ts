@@ -88,10 +88,7 @@ export class DataDirectory {
   ): Promise<DataDirectory> {
     const { path, nodeId, clusterId, settings, pauseStats, hasPeers = false } = options;
     await makeDirectories(env.files, path);
-    if ((await env.files.stat(path))?.isOpenToAll) {
-      const message = 'every user of this machine can read the data directory; chmod 700 ends that';
-      logger.warn({ path }, message);
-    }
+    await hideNames(path, env.files, logger);
     const config = parseSettings(quorumSettings, settings);
     const { snapshotIntervalEntries } = config;
     const quorum = await openQuorum(
@@ -209,6 +206,23 @@ export class DataDirectory {
       await this.quorum.close();
     }
   }
+}
+
+/**
+ * The files are closed to other users, but the names in the folder tell the topics. A folder that
+ * has files already may serve others, too, so it stays as it is.
+ */
+async function hideNames(path: string, files: Env['files'], logger: Logger): Promise<void> {
+  const isOpen = async () => (await files.stat(path))?.isOpenToAll === true;
+  if (!(await isOpen())) return;
+  // This fails if another user owns the folder.
+  if ((await files.list(path)).every((name) => name === 'lost+found'))
+    await files.closeToOthers?.(path).catch(() => {});
+  if (await isOpen())
+    logger.warn(
+      { path },
+      'every user of this machine can list the topics in the data directory; chmod 700 ends that',
+    );
 }
 
 function rethrowWithAdvice(cause: unknown): never {

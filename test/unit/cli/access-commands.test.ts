@@ -156,8 +156,9 @@ test.for(['--password=hush', '--token=hush', '--brokers ann:hush@localhost:1'])(
   },
 );
 
-test('a grant to a misspelt user gets a note', async () => {
-  const noteOf = async (user) => (await admin(`acl grant ${user} --group g`)).stderr;
+test('a denial for a misspelt user gets a note', async () => {
+  const noteOf = async (user) => (await admin(`acl grant ${user} --group barred --deny`)).stderr;
+  expect((await admin('acl grant anne --group g')).stderr).toBe('');
   expect(await noteOf('anne')).toBe('note: no user with a password is named anne\n');
   expect([await noteOf('ann'), await noteOf('CN=app')]).toEqual(['', '']);
 });

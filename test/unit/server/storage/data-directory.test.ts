@@ -1,4 +1,4 @@
-import { chmod, mkdtemp, readdir, rm, stat } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -131,6 +131,10 @@ test('a folder is made for its owner alone, and one that all can read is warned 
     }
     await chmod(path, 0o755);
     expect(await warnings()).toEqual([{ path }]);
+    await rm(path, { recursive: true });
+    await mkdir(path);
+    await chmod(path, 0o755);
+    expect([await warnings(), (await stat(path)).mode & 0o777]).toEqual([[], 0o750]);
   } finally {
     await rm(temporary, { recursive: true });
   }

@@ -38,6 +38,7 @@ import { AccessControl } from './access/access-control.ts';
 import { CommitHold } from './backup/commit-hold.ts';
 import { Cuts } from './backup/cuts.ts';
 import type { BrokerConfig } from './broker-config.ts';
+import { ClusterTime } from './cluster-time.ts';
 import { DeadLetters } from './dead-letters/dead-letters.ts';
 import { DeadLetterEraser } from './erasures/dead-letter-eraser.ts';
 import { Erasures } from './erasures/erasures.ts';
@@ -144,6 +145,7 @@ interface Life {
  * them.
  */
 export interface BrokerServices extends BrokerDeps, BrokerSettings {
+  readonly clusterTime: ClusterTime;
   readonly access: AccessControl;
   readonly logins: Logins;
   readonly replicas: ReplicaManager;
@@ -191,7 +193,8 @@ export function makeServices(
   given: BrokerDeps,
   life: Life,
 ): BrokerServices {
-  const deps = { ...given, peerChannels: new PeerChannels(given.connect) };
+  const clusterTime = new ClusterTime(given.clock, () => given.metadata.image);
+  const deps = { ...given, clusterTime, peerChannels: new PeerChannels(given.connect) };
   const { config, nodeId, topicDefaults } = settings;
   const { clock, controller, metadata, metrics, sessionTimeoutMs, connect } = deps;
   const { replicaLagMaxMs: lagMaxMs, copyBytesPerSecond } = config;

@@ -33,6 +33,7 @@ const kindsOfFaults = {
   'broker-silent': 'warning',
   'broker-degraded': 'warning',
   'broker-starved': 'warning',
+  'clock-wrong': 'warning',
   'memory-low': 'warning',
   'disk-slow': 'warning',
   'replica-damaged': 'warning',

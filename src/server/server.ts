@@ -322,6 +322,7 @@ export class Server {
     const owner: LogDirectoryOwner = {
       describe: (partition, topicId) => describeLog(image, partition, topicId, topicDefaults),
       highWatermark: (log) => this.#broker?.deletableBelow(log) ?? log.logStartOffset,
+      confirmedMs: () => this.#broker?.services.clusterTime.confirmedMs() ?? null,
       // Before the broker has the metadata, nobody knows of the queues.
       compactableBelow: (log) => this.#broker?.services.queues.compactionHolds.heldFrom(log) ?? 0,
       onFailure: (error) => this.#fail(error),

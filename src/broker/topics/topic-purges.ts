@@ -12,6 +12,7 @@ import { nodeCaller } from '../../model/caller.ts';
 import { ApiError } from '../../model/errors.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import type { ClusterTime } from '../cluster-time.ts';
 import type { TopicListeners } from './topic-listeners.ts';
 
 const CHECK_MS = 1_000;
@@ -20,6 +21,7 @@ const PURGED_AT_A_TIME = 500;
 
 export interface TopicPurgesDeps {
   readonly clock: Clock;
+  readonly clusterTime: Pick<ClusterTime, 'confirmedMs'>;
   readonly timers: Timers;
   readonly logger: Logger;
   readonly background: Background;
@@ -65,11 +67,12 @@ export class TopicPurges {
   }
 
   async #check(): Promise<void> {
-    const { clock, logs, partitionsMax, image, isActive } = this.#deps;
+    const { clusterTime, logs, partitionsMax, image, isActive } = this.#deps;
     const deleted = () => deletedTopics(image());
     try {
       if (isActive()) {
-        const expired = deleted().filter(({ deletion }) => deletion.purgeAtMs <= clock.wallMs());
+        const nowMs = clusterTime.confirmedMs() ?? -1;
+        const expired = deleted().filter(({ deletion }) => deletion.purgeAtMs <= nowMs);
         await this.#purge(await this.#unneeded(expired), 'delete.topic.retention.ms has passed');
         const all = deleted();
         const excess = all.reduce((sum, topic) => sum + partitionsOf(topic), -partitionsMax);

@@ -85,7 +85,10 @@ export const mappings: Mappings = {
       to: ([beat]) => ({ conflicts: [], ...beat }),
       from: (request) => [codecs.fromHeartbeat(request)],
     },
-    response: { to: (response) => response, from: (response) => response },
+    response: {
+      to: (response) => ({ otherClocksMs: [], ...response }),
+      from: (response) => response,
+    },
   },
   changeIsr: {
     request: {

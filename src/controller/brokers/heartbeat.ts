@@ -30,6 +30,8 @@ export interface BrokerHeartbeat {
   readonly pauseMs?: number | undefined;
   /** Missing until the broker has measured its disk. */
   readonly disk?: DiskReport | undefined;
+  /** Its wall clock. */
+  readonly clockMs?: number | undefined;
 }
 
 export interface HeartbeatResponse {
@@ -40,6 +42,8 @@ export interface HeartbeatResponse {
   readonly shouldShutdown: boolean;
   /** The events after `lastEventId`, if there are any. */
   readonly news?: ListClusterEventsResponse | undefined;
+  /** The wall clocks of the other brokers. */
+  readonly otherClocksMs?: readonly number[];
 }
 
 /**

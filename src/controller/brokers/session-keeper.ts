@@ -2,6 +2,7 @@ import type { PauseStats } from '../../env/pause-watch.ts';
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import type { BrokerImage, MetadataImage } from '../../metadata/image.ts';
 import type { NodeId } from '../../model/ids.ts';
+import { ClockReadings } from '../../model/other-clocks.ts';
 import { BrokerSessions } from './broker-sessions.ts';
 import { RollCall } from './roll-call.ts';
 
@@ -25,6 +26,7 @@ export class SessionKeeper {
   readonly #timeoutMs: number;
   readonly #deps: SessionKeeperDeps;
   readonly #sessions: BrokerSessions;
+  readonly #clocks = new ClockReadings();
   /** One entry for each request whose response a broker waits for. */
   readonly #holds = new Set<{ readonly nodeId: NodeId }>();
   /** Collects dead brokers after an outage, to fence them together. */
@@ -87,6 +89,14 @@ export class SessionKeeper {
   /** Records the longest recent pause that a broker reports, which lengthens its session. */
   paused(nodeId: NodeId, pauseMs: number): void {
     this.#sessions.paused(nodeId, pauseMs);
+  }
+
+  /** Records the wall clock of a broker, and returns those of the others. */
+  exchangeClocks(nodeId: NodeId, wallMs: number): number[] {
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#clocks.note(nodeId, wallMs, nowMs);
+    const others = [...this.#deps.image().brokers.keys()].filter((id) => id !== nodeId);
+    return this.#clocks.of(others, nowMs);
   }
 
   timeoutOf(nodeId: NodeId): number {

@@ -122,7 +122,7 @@ test('a registration comes across', () => {
     damaged: [{ topicId: id, partition: 2, isReadable: true }],
   };
   expect(across(methods.heartbeat.request, [beat])).toEqual([beat]);
-  const response = { isFenced: true, isCaughtUp: false, shouldShutdown: true };
+  const response = { isFenced: true, isCaughtUp: false, shouldShutdown: true, otherClocksMs: [5] };
   expect(across(methods.heartbeat.response, response)).toEqual(response);
 });
 

@@ -213,6 +213,7 @@ export interface HeartbeatRequest {
   readonly pauseMs?: number | undefined;
   readonly disk?: DiskReport | undefined;
   readonly conflicts: readonly DamagedPartition[];
+  readonly clockMs?: number | undefined;
 }
 
 export interface DiskReport {
@@ -234,6 +235,7 @@ export interface HeartbeatResponse {
   readonly isCaughtUp: boolean;
   readonly shouldShutdown: boolean;
   readonly news?: ListClusterEventsResponse | undefined;
+  readonly otherClocksMs: readonly number[];
 }
 
 export interface HandOverRequest {

@@ -1,0 +1,70 @@
+import { expect, test } from 'vitest';
+import { clientWorld } from '../../support/client-world.ts';
+
+const DAY_MS = 86_400_000;
+const settings = { 'log.retention.check.interval.ms': '1000', 'min.insync.replicas': '1' };
+
+/** `t` has three records of today. Node 1 is the controller. */
+async function withRecords(nodes, leaderId) {
+  const world = await clientWorld({ nodes, settings });
+  const { cluster, client, run, pass } = world;
+  await cluster.addTopic('t');
+  await cluster.move('t', 0, leaderId);
+  await run(client.producer().sendBatch(Array(3).fill({ topic: 't', value: 'x' })));
+  return {
+    ...world,
+    jump: (nodeId, ms) => cluster.servers.node(nodeId).machine.clock.jumpWall(ms),
+    async count() {
+      await pass(40_000);
+      return (await cluster.values('t')).length;
+    },
+    async wrongClocks() {
+      const { problems } = await run(client.admin().checkHealth());
+      return problems.filter(({ kind }) => kind === 'clock-wrong').map(({ cause }) => cause);
+    },
+  };
+}
+
+test.each([1, 2])(
+  'node %i deletes nothing by its own wrong clock, and health names it',
+  async (id) => {
+    const { jump, count, wrongClocks } = await withRecords(3, id);
+    jump(id, 30 * DAY_MS);
+    expect(await count()).toBe(3);
+    expect(await wrongClocks()).toEqual([expect.stringMatching(`node ${id} is 30 days ahead`)]);
+    jump(3, 30 * DAY_MS);
+    expect(await count()).toBe(0);
+  },
+);
+
+test('one clock that is behind holds no retention up', async () => {
+  const { jump, count, wrongClocks } = await withRecords(3, 2);
+  for (const id of [2, 3]) jump(id, 8 * DAY_MS);
+  expect(await count()).toBe(0);
+  expect(await wrongClocks()).toEqual([expect.stringMatching('node 1 is 8 days behind')]);
+});
+
+test('a node that starts alone waits for a second clock, unless it is the only node', async () => {
+  for (const [nodes, left] of [
+    [2, 3],
+    [1, 0],
+  ]) {
+    const { cluster, jump, count } = await withRecords(nodes, 1);
+    await count();
+    for (let id = nodes; id > 0; id--) await cluster.killNode(id);
+    await cluster.startNode(1);
+    jump(1, 30 * DAY_MS);
+    expect(await count()).toBe(left);
+  }
+});
+
+test('the wrong clock of the controller purges no deleted topic', async () => {
+  const { client, run, pass, jump } = await withRecords(2, 2);
+  await run(client.admin().deleteTopic('t'));
+  jump(1, 30 * DAY_MS);
+  await pass(120_000);
+  expect(await run(client.admin().listDeletedTopics())).toHaveLength(1);
+  jump(2, 30 * DAY_MS);
+  await pass(120_000);
+  expect(await run(client.admin().listDeletedTopics())).toEqual([]);
+});

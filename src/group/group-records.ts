@@ -14,7 +14,7 @@ export interface CommittedOffset {
   readonly committedMs: number;
   /** When it expires, if the commit asked for a retention time of its own. */
   readonly expiresMs?: number | undefined;
-  /** A Kafka client has committed it, so by default it expires as in Kafka. */
+  /** A Kafka client has committed it, which may store none for a partition that it has not read. */
   readonly isOfKafka?: true | undefined;
   /**
    * The leader epoch came through Varve's API. Nothing checks that of a Kafka client, and one too low

@@ -114,7 +114,7 @@ export const groupSettings: SettingGroup<GroupConfig> = {
   retentionMinutes: setting.int({
     key: 'offsets.retention.minutes',
     default: 0,
-    doc: 'How long the offsets of a consumer group stay after its last member has gone, or it no longer reads the topic. 0: those that a Kafka client has committed stay for 7 days, and all others while their topic exists.',
+    doc: 'How long the offsets of a consumer group stay after its last member has gone, or it no longer reads the topic. 0: they stay while their topic exists.',
   }),
   maxIdleGroups: setting.int({
     key: 'offsets.idle.groups.max',

@@ -373,10 +373,10 @@ export class GroupOffsets {
       this.#followRenames(groupId);
       this.copies.catchUp(groupId);
       const { clock, image } = this.#deps;
-      const [retention, nowMs] = [retentionOf(groupId), clock.wallMs()];
+      const [retentionMs, nowMs] = [retentionOf(groupId), clock.wallMs()];
       // The line comes first, as a deletion may count although its write fails.
-      this.#expiry.report(groupId, retention);
-      await this.#delete((state) => expireGroup(state, groupId, image(), retention, nowMs));
+      this.#expiry.report(groupId, retentionMs);
+      await this.#delete((state) => expireGroup(state, groupId, image(), retentionMs, nowMs));
     }
   }
 

@@ -1,16 +1,12 @@
 import type { PartitionOffset } from '../../group/group-state.ts';
-import {
-  expiredOffsets,
-  groupsBeyond,
-  type IdleGroup,
-  type OffsetRetention,
-} from '../../group/offset-rules.ts';
+import { expiredOffsets, groupsBeyond, type IdleGroup } from '../../group/offset-rules.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
 
 const DAY_MS = 86_400_000;
-const KAFKA_RETENTION_MS = 7 * DAY_MS;
+/** After this long a group counts as idle, unless offsets have a retention. */
+const IDLE_MS = 7 * DAY_MS;
 const MAX_LOGGED_OFFSETS = 100;
 
 /**
@@ -21,8 +17,8 @@ export class OffsetExpiry {
   readonly #config: GroupConfig;
   readonly #runtime: GroupRuntime;
   readonly #deps: GroupShardDeps;
-  readonly #usual: OffsetRetention;
-  readonly #forAll: OffsetRetention;
+  readonly #usualMs: number;
+  readonly #idleMs: number;
   /** When the log announced the expiry of each group, by the monotonic clock. */
   #warnedMs = new Map<string, number>();
 
@@ -30,16 +26,15 @@ export class OffsetExpiry {
     this.#config = config;
     this.#runtime = runtime;
     this.#deps = deps;
-    const retentionMs = config.retentionMinutes * 60_000 || KAFKA_RETENTION_MS;
-    this.#usual = { retentionMs, isOnlyForKafka: config.retentionMinutes === 0 };
-    this.#forAll = { retentionMs, isOnlyForKafka: false };
+    this.#usualMs = config.retentionMinutes * 60_000 || Number.POSITIVE_INFINITY;
+    this.#idleMs = config.retentionMinutes * 60_000 || IDLE_MS;
   }
 
   /** Looks at all groups, warns of what expires soon, and returns the retention for each. */
   async plan(
     groupIds: Iterable<string>,
     nextTurn: () => Promise<void>,
-  ): Promise<(groupId: string) => OffsetRetention> {
+  ): Promise<(groupId: string) => number> {
     const { clock, logger } = this.#deps;
     const warnedMs = new Map<string, number>();
     const warn = (groupId: string, setting: string): void => {
@@ -50,15 +45,15 @@ export class OffsetExpiry {
         'the offsets of an idle group expire soon; to keep them, run it or raise the setting',
       );
     };
-    const noticeMs = Math.min(DAY_MS, this.#usual.retentionMs / 2);
+    const noticeMs = Math.min(DAY_MS, this.#usualMs / 2);
     const idle: IdleGroup[] = [];
     for (const groupId of groupIds) {
       await nextTurn();
-      if (this.#expired(groupId, this.#usual, noticeMs).length > 0) {
+      if (this.#expired(groupId, this.#usualMs, noticeMs).length > 0) {
         warn(groupId, 'offsets.retention.minutes');
         continue;
       }
-      const [newest] = this.#expired(groupId, this.#forAll).sort(
+      const [newest] = this.#expired(groupId, this.#idleMs).sort(
         (a, b) => b.committedMs - a.committedMs,
       );
       if (newest !== undefined) idle.push({ groupId, newest });
@@ -69,17 +64,23 @@ export class OffsetExpiry {
       if (clock.monotonicMs() - warnedMs.get(groupId)! >= noticeMs) due.add(groupId);
     }
     this.#warnedMs = warnedMs;
-    return (groupId) => (due.has(groupId) ? this.#forAll : this.#usual);
+    return (groupId) => (due.has(groupId) ? this.#idleMs : this.#usualMs);
   }
 
-  #expired(groupId: string, retention: OffsetRetention, inMs = 0): PartitionOffset[] {
+  #expired(groupId: string, retentionMs: number, inMs = 0): PartitionOffset[] {
     const { clock, image } = this.#deps;
-    return expiredOffsets(this.#runtime.latest, groupId, image(), retention, clock.wallMs() + inMs);
+    return expiredOffsets(
+      this.#runtime.latest,
+      groupId,
+      image(),
+      retentionMs,
+      clock.wallMs() + inMs,
+    );
   }
 
   /** The line has the offsets, so that an operator can set them again. */
-  report(groupId: string, retention: OffsetRetention): void {
-    const expired = this.#expired(groupId, retention);
+  report(groupId: string, retentionMs: number): void {
+    const expired = this.#expired(groupId, retentionMs);
     if (expired.length === 0) return;
     const offsets = Object.fromEntries(
       expired

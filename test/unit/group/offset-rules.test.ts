@@ -54,7 +54,7 @@ function world() {
     commit,
     group,
     write,
-    expire: (nowMs) => write(expireGroup(state, 'g', cluster.image, { retentionMs: DAY }, nowMs)),
+    expire: (nowMs) => write(expireGroup(state, 'g', cluster.image, DAY, nowMs)),
     get left() {
       const offsets = [...offsetsOf(state, 'g').keys()].sort();
       return state.classic.has('g') ? [...offsets, 'the group'] : offsets;

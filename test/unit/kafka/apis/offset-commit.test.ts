@@ -73,10 +73,30 @@ test('a retention time of the commit counts instead of that of the broker, short
   expect(await keptAfter(20_000)).toEqual([]);
 });
 
-test('by default the offsets of a Kafka client expire after a week, with a warning before and after', async () => {
+test.each([
+  [
+    'stay by default',
+    {},
+    [
+      [1, 0],
+      [1, 0],
+      [1, 0],
+    ],
+  ],
+  [
+    'expire if that is set, with a warning before and after',
+    { 'offsets.retention.minutes': '10080' },
+    [
+      [1, 0],
+      [1, 1],
+      [0, 2],
+    ],
+  ],
+])('the offsets of a Kafka client %s', async (_, settings, expected) => {
   const { world: connection, commit } = await opened({
     'group.lag.max.series': '0',
     'offsets.topic.num.partitions': '1',
+    ...settings,
   });
   const { world } = connection;
   await commit([['t', 0, '']]);
@@ -87,9 +107,5 @@ test('by default the offsets of a Kafka client expire after a week, with a warni
     const told = world.lines.filter(({ message }) => message.includes('idle group'));
     return [(await world.run(world.useCases.fetchOffsets('g'))).length, told.length];
   };
-  expect([await after(5.5), await after(1), await after(1)]).toEqual([
-    [1, 0],
-    [1, 1],
-    [0, 2],
-  ]);
+  expect([await after(5.5), await after(1), await after(1)]).toEqual(expected);
 });

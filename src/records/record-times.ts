@@ -10,7 +10,7 @@ export interface RecordTimes {
   readonly latestMs: number;
 }
 
-/** The most bytes to which a broker decompresses the records of a batch. */
+/** The most bytes to which a batch may decompress. Brokers take, and readers read, that much. */
 export const MAX_DECOMPRESSED_BYTES: number = 128 * 1024 * 1024;
 
 /**

@@ -83,8 +83,8 @@ export interface ConsumerOptions<
   /** Whether the checksum of each batch is computed; true by default. */
   readonly checkCrcs?: boolean;
   /**
-   * The most that the records of one compressed batch may take when they are unpacked; 64 MiB by
-   * default.
+   * The most that the records of one compressed batch may take when they are unpacked. By
+   * default 128 MiB, which is the most that a broker accepts.
    */
   readonly maxDecompressedBytes?: number;
   /** Time limit for finding topics and offsets at the start, in ms; the client's by default. */

@@ -1,4 +1,5 @@
 import { secondsMistake } from '../../codec/schedule-input.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import type { ConsumerOptions, StartPosition, TopicChoice } from '../api/consumer.ts';
 import type { Serialization } from '../api/serialization.ts';
 import { argumentError } from '../errors.ts';
@@ -65,7 +66,7 @@ export function consumerSettings(
   onlyKnown('a consumer', options, consumerOptionNames);
   const { until, from = until === 'end' ? 'earliest' : 'latest' } = options;
   const { checkCrcs = true, onOutOfRange = 'error' } = options;
-  const { prefetchBytes = 8 * MIB, maxDecompressedBytes = 64 * MIB } = options;
+  const { prefetchBytes = 8 * MIB, maxDecompressedBytes = MAX_DECOMPRESSED_BYTES } = options;
   const { rack = '' } = options;
   const { isolation = 'read_committed', requestTimeoutMs = defaults.requestTimeoutMs } = options;
   if (until !== undefined) oneOf('until', until, ['end']);

@@ -4,6 +4,7 @@ import {
   consumerSettings,
   startPosition,
 } from '../../../../src/client/consumer/consumer-options.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../../../../src/records/record-times.ts';
 
 const settings = (options: ConsumerOptions) => consumerSettings(options, { requestTimeoutMs: 7 });
 
@@ -17,7 +18,7 @@ test('what is not given has the documented default', () => {
     rack: '',
     onOutOfRange: 'error',
     checkCrcs: true,
-    maxDecompressedBytes: 64 * 1024 * 1024,
+    maxDecompressedBytes: MAX_DECOMPRESSED_BYTES,
     requestTimeoutMs: 7,
   });
 });

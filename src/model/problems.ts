@@ -14,6 +14,7 @@ const kindsOfSoundNodes = {
   'broker-empty': 'warning',
   'settings-differ': 'warning',
   'access-mode-missing': 'error',
+  'replicas-not-checked': 'error',
   'not-checked': 'warning',
 } as const;
 

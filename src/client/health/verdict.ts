@@ -65,9 +65,10 @@ function* ofBrokers({ survey, reported }: HealthFacts): Iterable<Problem> {
       nextStep: `"varve cluster events" and its log say why; start it, or if it is drained, run "varve broker remove ${id}"`,
       nodeIds: [id],
     });
-  yield* reported.filter(
-    ({ kind, nodeIds }) => kind !== 'not-checked' || !absent.includes(nodeIds[0]!),
-  );
+  for (const each of reported)
+    if (each.kind !== 'not-checked') yield each;
+    // A rolling restart must not go on while that node may have a stopped replica.
+    else if (!absent.includes(each.nodeIds[0]!)) yield problem('replicas-not-checked', each);
   const upgrade = upgradeAdvice(survey.metadataVersion, survey.brokers);
   if (upgrade !== undefined) yield problem('upgrade-unfinished', upgrade);
 }

@@ -3,7 +3,9 @@ import { expect, test } from 'vitest';
 import { openClient } from '../../../../src/client/client.ts';
 import { nodeCaller } from '../../../../src/model/caller.ts';
 import { problemKinds } from '../../../../src/model/problems.ts';
+import { RpcError } from '../../../../src/rpc/transport.ts';
 import { rotFile } from '../../../simulation/env/bit-rot.ts';
+import { clientWorld } from '../../../support/client-world.ts';
 import { DATA_DIR, hostOf, ServerCluster } from '../../../support/server-cluster.ts';
 import { tierWorld } from '../../../support/tier-world.ts';
 import { varve } from '../../cli/run-varve.ts';
@@ -100,6 +102,16 @@ test('a broker that only this client cannot reach is a warning', async () => {
     stdout: expect.not.stringContaining('all is well'),
     stderr: expect.stringMatching(/^warning: broker 3 does not answer from here/),
   });
+});
+
+test('a node whose replicas could not be checked fails the check', async () => {
+  const { client, wire, run } = await clientWorld({ nodes: 2 });
+  wire.onCall = (method, nodeId) => {
+    if (/ListBrokerProblems/.test(method) && nodeId === 2) throw new RpcError('internal', 'no');
+  };
+  expect((await run(client.admin().checkHealth())).problems).toContainEqual(
+    expect.objectContaining({ kind: 'replicas-not-checked', severity: 'error', nodeIds: [2] }),
+  );
 });
 
 test('the manual has each kind of problem with its severity', () => {

@@ -12,6 +12,7 @@ const kindsOfSoundNodes = {
   'voters-too-few': 'warning',
   'voter-list-outdated': 'warning',
   'broker-empty': 'warning',
+  'files-set-aside': 'warning',
   'settings-differ': 'warning',
   'access-mode-missing': 'error',
   'replicas-not-checked': 'error',

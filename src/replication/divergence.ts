@@ -36,6 +36,21 @@ export const predates = ({ markerEpoch, lastEpoch }: MarkedEnd, uncleanEpoch: nu
   Math.max(0, markerEpoch ?? lastEpoch) < uncleanEpoch;
 
 /**
+ * Whether a log may be the last copy of records that an operator's unclean election, or a recovery,
+ * has gone on without. A topic that enables such elections has chosen to lose them.
+ */
+export function mayBeLastCopy(log: Log, uncleanEpoch: number): boolean {
+  const { durability, uncleanLeaderElection } = log.config;
+  const end = markedEndOf(log);
+  return (
+    durability === 'durable' &&
+    !uncleanLeaderElection &&
+    !isEmpty(end) &&
+    predates(end, uncleanEpoch)
+  );
+}
+
+/**
  * Whether an empty follower would skip records of its leader. It has no record to compare, and
  * after an unclean election other records have the offsets that it has deleted.
  */

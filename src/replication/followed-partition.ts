@@ -12,7 +12,7 @@ import { BatchView } from '../records/batch-view.ts';
 import { batchesFrom } from '../records/compacted-batches.ts';
 import type { SeedService } from '../rpc/generated/varve/internal/v1/tier.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { endOf, markedEndOf, predates, truncationOffset } from './divergence.ts';
+import { endOf, markedEndOf, mayBeLastCopy, predates, truncationOffset } from './divergence.ts';
 import type { Partition } from './partition.ts';
 import { ReplicaSnapshotCopy } from './replica-snapshots.ts';
 import type {
@@ -228,7 +228,14 @@ export class FollowedPartition {
     }
     // Whatever ends the protection later, this may still be the only copy of those records.
     const { conflict } = partition.follower;
-    if (conflict !== undefined && fields.from < Math.max(conflict.to, highWatermark)) {
+    const isConflict = conflict !== undefined && fields.from < Math.max(conflict.to, highWatermark);
+    // Without a common epoch, it loses only what the leader has not deleted as well.
+    const lostFrom =
+      target ?? (divergence.epoch === NO_LEADER_EPOCH ? divergence.endOffset : fields.from);
+    if (
+      isConflict ||
+      (lostFrom < log.logEndOffset && mayBeLastCopy(log, partition.follower.protectedFrom))
+    ) {
       this.#isOver = true;
       log.markAsStray();
       return;

@@ -14,7 +14,7 @@ import type {
   ListBrokerProblemsResponse,
   ListClusterEventsResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
-import { ownProblems, ownWaits } from '../monitoring/own-problems.ts';
+import { ownProblems, ownWaits, strayProblems } from '../monitoring/own-problems.ts';
 import { memoryProblems } from '../monitoring/state-memory.ts';
 import { describeLogDirs } from '../replicas/describe-logs.ts';
 import { type Need, onCluster, onGroup, onTopic } from './rights.ts';
@@ -93,6 +93,7 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
       );
       const problems = [
         ...ownProblems(context, isVisible),
+        ...(await strayProblems(context, access.shows(caller, onCluster('Describe')))),
         ...memoryProblems(context, mayName),
         ...(context.settingProblems?.() ?? []),
         ...found.flatMap((finding) => shownFinding(finding, isVisible)),

@@ -21,6 +21,8 @@ export class RetiredFolders {
   #renameCount = 0;
   /** The folders of damaged logs that are kept for now, by name. */
   readonly #damaged = new Map<string, PartitionId>();
+  /** The folders that were set aside. Only an operator removes them. */
+  readonly #strays = new Set<string>();
 
   constructor(directory: string, files: FileSystem, reporter: LogReporter) {
     this.#directory = directory;
@@ -56,7 +58,20 @@ export class RetiredFolders {
       await this.remove(retired);
     }
     await this.#files.rename(from, to);
+    if (as === 'stray') this.noteStray(retired);
     return true;
+  }
+
+  noteStray(name: string): void {
+    this.#strays.add(name);
+  }
+
+  /** Those that are still there. */
+  async strays(): Promise<string[]> {
+    for (const name of this.#strays)
+      if ((await this.#files.stat(`${this.#directory}/${name}`)) === undefined)
+        this.#strays.delete(name);
+    return [...this.#strays];
   }
 
   keepDamaged(name: string, id: PartitionId): void {

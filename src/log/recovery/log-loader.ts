@@ -123,12 +123,7 @@ export class LogLoader {
       if (folder?.kind === 'partition') folders.push({ name, ...folder });
       if (folder?.kind === 'deleted') this.#retired.removeLater(name);
       if (folder?.kind === 'damaged') this.#retired.keepDamaged(name, folder.id);
-      if (folder?.kind === 'stray') {
-        this.#reporter.warn(
-          { folder: name },
-          'a folder was set aside before; remove it when it is no longer needed',
-        );
-      }
+      if (folder?.kind === 'stray') this.#retired.noteStray(name);
     }
     const progress = new RecoveryProgress(folders.length, clock, this.#reporter, (state) =>
       this.#owner.onRecovery?.(state),

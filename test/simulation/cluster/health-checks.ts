@@ -20,6 +20,8 @@ const [COPIED, SINGLE] = ['probe.copied', 'probe.single'];
 
 /** What the loads leave behind on purpose. */
 export const OF_USERS: readonly string[] = [
+  'clock-wrong',
+  'files-set-aside',
   'few-copies',
   'history-replaced',
   'queue-paused',

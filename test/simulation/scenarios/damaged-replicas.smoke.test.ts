@@ -41,7 +41,7 @@ test('an unreadable witness keeps its files if an older disk leads', async () =>
   });
   await cluster.run(admin.refillReplica({ ...PARTITION, nodeId: 2 }));
   await settle();
-  expect(await problems()).toEqual([]);
+  expect(await problems()).toMatchObject([{ kind: 'files-set-aside' }]);
   expect([...folder(2).entries.keys()]).toContainEqual(expect.stringMatching(/^t-0.*-stray$/));
 });
 

@@ -42,6 +42,24 @@ test('an unclean election ends the wait of a lone replica', async () => {
   expect(await electUnclean()).toBe('ELECTION_NOT_NEEDED');
 });
 
+test('a replica that returns after an unclean election sets the last copy aside', async () => {
+  const { cluster, start, send, electUnclean, settle, folder, problems, replica } = await waiting();
+  await electUnclean();
+  await send('other');
+  await start(2);
+  await settle();
+  const [aside] = [...folder(2).entries.keys()].filter((name) => name.endsWith('-stray'));
+  const { files } = cluster.node(2).machine.env;
+  const segment = await cluster.run(files.readFile(`${DATA_DIR}/${aside}/${'0'.repeat(20)}.log`));
+  expect(Buffer.from(segment).toString('latin1')).toMatch('second');
+  expect(replica(2).log.highWatermark).toBe(2);
+  expect(await problems()).toMatchObject([
+    { kind: 'files-set-aside', nodeIds: [2], cause: expect.stringContaining(aside) },
+  ]);
+  await cluster.run(files.rename(`${DATA_DIR}/${aside}`, `${DATA_DIR}/saved`));
+  expect(await problems()).toEqual([]);
+});
+
 test('an unclean election leaves an event, and never fails in silence', async () => {
   const { cluster, admin, electUnclean } = await waiting();
   const { replicas } = cluster.node(3).server.broker.services;
@@ -68,7 +86,7 @@ test('an unclean election sets the files of a stopped replica aside', async () =
   await start(1);
   expect(await electUnclean()).toBeUndefined();
   await start(2);
-  expect(await problems()).toEqual([]);
+  expect(await problems()).toMatchObject([{ kind: 'files-set-aside' }]);
   expect([...folder(3).entries.keys()]).toContainEqual(expect.stringMatching(/^t-0.*-stray$/));
 });
 
@@ -91,14 +109,14 @@ test("the topic's setting ends the wait", async () => {
   expect(await values()).toEqual(['first']);
 });
 
-test('a follower that sleeps through an unclean and a clean election truncates', async () => {
+test('a follower that sleeps through an unclean and a clean election goes on', async () => {
   const { crash, start, send, electUnclean, values, problems } = await waiting();
   await electUnclean();
   await send('other');
   await crash(1);
   await start(1, 2);
   expect(await values()).toEqual(['first', 'other']);
-  expect(await problems()).toEqual([]);
+  expect(await problems()).toMatchObject([{ kind: 'files-set-aside' }]);
 });
 
 test.for([
@@ -285,7 +303,7 @@ test('a replica keeps what two older disks have lost, also after each refill', a
     await expect(refill(2)).rejects.toThrow('node 2 has no replica of t-0 that conflicts');
     await refill(3);
     await settle();
-    expect(await problems()).toEqual([]);
+    expect(await problems()).toMatchObject([{ kind: 'files-set-aside' }]);
   }
   await crash(3);
   await start(3);

@@ -177,6 +177,8 @@ test('after a forced election no entry points at the record that has taken its o
   expect(await keys.append(2, ['b=1'])).toBe('b@1');
   await keys.flush(2);
   await keys.start(1);
+  // It sets its files aside, and copies the log.
+  await cluster.pass(5_000);
   await keys.lead(1);
   expect(await keys.append(1, ['a=2'], { a: 0, b: 1 }, 'one')).toBe('a@10');
   expect(await keys.read(1, 'a')).toBe('0:1 10:2 @10');

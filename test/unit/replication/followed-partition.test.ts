@@ -130,8 +130,9 @@ test('an epoch in which the replica led and wrote nothing is given up before it 
   expect(log.leaderEpochs.entries).toEqual([{ epoch: 1, startOffset: 0 }]);
 });
 
-test('a cut below the high watermark after an unclean election is said aloud', async () => {
+test('a cut below the high watermark after an automatic unclean election is said aloud', async () => {
   const { world, followed, batches, push, log } = await following(1, 1, 1);
+  log.updateConfig({ ...log.config, uncleanLeaderElection: true });
   followed.partition.follower.protectedFrom = leaderEpoch(2);
   followed.take(push(batches, { highWatermark: offset(2) }));
   await world.pass(100);

@@ -91,7 +91,10 @@ export class ReplicaWorld {
       minInSync,
     };
     for (const { id, partition, network, logs } of this.replicas.values()) {
-      if (isUnclean) partition.follower.protectedFrom = leadership.leaderEpoch;
+      if (isUnclean) {
+        partition.follower.protectedFrom = leadership.leaderEpoch;
+        partition.log.updateConfig({ ...partition.log.config, uncleanLeaderElection: true });
+      }
       if (told?.includes(id) === false || !logs.machine.incarnation.isAlive) continue;
       if (id === leader) {
         network.unfollow(partition);

@@ -114,10 +114,11 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
       })),
     };
   },
-  async deleteTopics({ names, purge }, broker) {
+  async deleteTopics({ names, purge, force }, broker) {
     const deleted = await broker.deleteTopics(
       names.map((name) => ({ name })),
       purge,
+      force,
     );
     return {
       topics: deleted.map(({ name, error, purgeAtMs, snapshots, warning }) => ({

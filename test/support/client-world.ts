@@ -60,7 +60,7 @@ export class OperatedCluster {
    */
   async addTopic(name: string, partitionCount = 1): Promise<{ topicId: string }> {
     const admin = this.#operator.admin();
-    await this.servers.run(admin.deleteTopics([name], { purge: true }));
+    await this.servers.run(admin.deleteTopics([name], { purge: true, force: true }));
     const topic = await this.#change(
       admin.createTopic({ name, partitionCount, replicationFactor: 1 }),
     );
@@ -71,7 +71,7 @@ export class OperatedCluster {
   }
 
   async removeTopic(name: string): Promise<void> {
-    await this.#change(this.#operator.admin().deleteTopic(name, { purge: true }));
+    await this.#change(this.#operator.admin().deleteTopic(name, { purge: true, force: true }));
   }
 
   async growTopic(name: string, totalCount: number): Promise<void> {

@@ -12,14 +12,18 @@ import {
   COORDINATOR_TOPICS,
   liveTopic,
   type MetadataImage,
+  metadataLevel,
   type PartitionImage,
   type TopicImage,
   topicByName,
   topicsByName,
 } from '../../metadata/image.ts';
+import { lossOfInternalTopic } from '../../metadata/internal-topics.ts';
 import { isMoving, type ReplicaStates, replicaStates } from '../../metadata/partition-health.ts';
 import { queueOfRedriveTopic } from '../../metadata/queues.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
+import { unconfirmed } from '../../model/confirmation.ts';
+import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
@@ -75,10 +79,14 @@ export interface TopicUseCases {
   findTopic(name: string): TopicView | undefined;
   findTopicById(topicId: TopicId): TopicView | undefined;
   createTopics(topics: readonly NewTopic[], validateOnly: boolean): Promise<CreatedTopic[]>;
-  /** @param purge removes them for good; otherwise they can be undeleted for a while */
+  /**
+   * @param purge removes them for good; otherwise they can be undeleted for a while
+   * @param force confirms the deletion of internal topics
+   */
   deleteTopics(
     choices: readonly TopicChoice[],
     purge?: boolean,
+    force?: boolean,
   ): Promise<(DeletedTopic & { readonly warning?: string })[]>;
   createPartitions(
     topics: readonly NewPartitions[],
@@ -161,7 +169,7 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
         ...(purge && { purge }),
       })),
     consequences: changedSnapshots,
-    async run(context, choices, purge) {
+    async run(context, choices, purge, force = false) {
       const { deletedRetentionMs: keptMs } = context.config;
       const deletedAtMs = Math.floor(context.clock.wallMs());
       const kept =
@@ -178,7 +186,7 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
       };
       const deleted = allowedItems(
         choices,
-        (choice) => checkDeletion(context, choice, quota),
+        (choice) => checkDeletion(context, choice, quota, force),
         (error, choice): DeletedTopic => ({ name: '', ...choice, error }),
         (allowed) =>
           kept === undefined
@@ -257,6 +265,7 @@ function checkDeletion(
   context: Context,
   choice: TopicChoice,
   quota: MutationQuota,
+  force: boolean,
 ): Refusal | undefined {
   const {
     access,
@@ -276,6 +285,9 @@ function checkDeletion(
     if (table === undefined || !access.has(context.caller, onTopic('Delete', table.name)))
       return refuse('UNKNOWN_TOPIC_ID', `there is no topic of id ${choice.topicId}`);
   }
+  const loss = lossOfInternalTopic(isByName ? choice.name : (topic?.name ?? ''));
+  if (loss !== undefined && !force && metadataLevel(image) >= KEPT_JOBS_LEVEL)
+    return unconfirmed(loss);
   return quota.take(topic?.partitions.length ?? 0);
 }
 

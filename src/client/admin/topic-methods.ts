@@ -176,11 +176,12 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
     },
 
     async deleteTopics(names, options = {}) {
-      calls.check('deleteTopics', options, 'purge');
+      calls.check('deleteTopics', options, 'purge', 'force');
+      const force = forceOf(options);
       const { purge = false } = options;
       if (typeof purge !== 'boolean') throw argumentError('`purge` must be true or false');
       const call = (some: readonly string[], limits: CallOptions) =>
-        calls.call(adminMethods.deleteTopics, { names: some, purge }, limits);
+        calls.call(adminMethods.deleteTopics, { names: some, purge, force }, limits);
       const topics = await calls.withinQuota(names.map(topicName), call, options);
       return topics.map((topic) => topicOutcome(warned(topic)));
     },

@@ -194,17 +194,17 @@ export interface TopicMethods {
   /**
    * Deletes topics. Their names are free at once. Each can be undeleted until its `purgeAtMs`,
    * which is missing if it is gone for good. An event store takes its table of snapshots along,
-   * also when it is undeleted or purged.
+   * also when it is undeleted or purged. An internal topic needs `force`.
    */
   deleteTopics(
     names: readonly string[],
-    options?: CallOptions & PurgeOption,
+    options?: CallOptions & PurgeOption & ForceOption,
   ): Promise<
     Outcome<{ readonly name: string; readonly purgeAtMs?: number | undefined } & Dependants>[]
   >;
 
   /** Deletes one topic as `deleteTopics` does, and rejects with its error. */
-  deleteTopic(name: string, options?: CallOptions & PurgeOption): Promise<void>;
+  deleteTopic(name: string, options?: CallOptions & PurgeOption & ForceOption): Promise<void>;
 
   /** The topics that can be undeleted, in the order of their deletion. */
   listDeletedTopics(options?: CallOptions): Promise<readonly DeletedTopicListing[]>;

@@ -104,7 +104,7 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
         if ((await admin.describeTopic(topic)).topicId !== topicId) {
           throw new Refusal(409, `${topic} was made anew since the preview; review it again`);
         }
-        const [deleted] = succeeded(await admin.deleteTopics([topic]));
+        const [deleted] = succeeded(await admin.deleteTopics([topic], { force: true }));
         return doneText(`Deleted ${topic}`, deleted!);
       },
     };

@@ -308,7 +308,7 @@ export const alertSuite: Suite<Scene> = {
       });
       const lose = async (tx: Transaction): Promise<never> => {
         await tx.send({ topic: 'torn', value: 'x' });
-        await admin.deleteTopic('__transaction_state');
+        await admin.deleteTopic('__transaction_state', { force: true });
         throw new Error('gone');
       };
       await rejects(producer.transaction(lose));

@@ -257,7 +257,8 @@ test('the queues of a restore that was given up keep another backup out', async 
   const other = await world.another();
   await other.restore();
   const names = (await other.run(other.admin.listTopics())).map(({ name }) => name);
-  await other.run(other.admin.deleteTopics(names.filter((name) => !COORDINATOR_TOPICS.has(name))));
+  const ofQueue = names.filter((name) => !COORDINATOR_TOPICS.has(name));
+  await other.run(other.admin.deleteTopics(ofQueue, { force: true }));
   await expect(other.restore({ backup: older.id })).rejects.toThrow('it has queue q');
 });
 

@@ -2,9 +2,7 @@ import type { Command } from 'commander';
 import { outcomesOf } from '../../../client/admin/failed-items.ts';
 import { errorText } from '../../../client/error-text.ts';
 import { VarveError } from '../../../client/errors.ts';
-import { GROUPS_TOPIC, SCHEDULED_TOPIC, TRANSACTIONS_TOPIC } from '../../../metadata/image.ts';
-import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../../metadata/queues.ts';
-import { printable } from '../../../model/printable.ts';
+import { lossOfInternalTopic } from '../../../metadata/internal-topics.ts';
 import { counted, utcText } from '../../../model/quantities.ts';
 import { deletionImpacts } from '../../../operations/assess-impact.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
@@ -14,6 +12,7 @@ import { printResult, withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { successes, throwIfAnyFailed } from '../../output/outcomes.ts';
+import { confirm } from '../../warnings/confirm.ts';
 import { isMeant, noteKept } from '../../warnings/kept-topics.ts';
 import { askingOf, warnOfImpact } from '../../warnings/warn-of-impact.ts';
 
@@ -23,20 +22,16 @@ export function addDeletion(noun: Command, context: CommandContext): void {
     .description('delete topics; by default they can be undeleted for a day')
     .argument('<NAME...>')
     .option('--purge', 'remove their records at once and for good')
-    .option('--yes', 'at a terminal, delete also internal topics, and do not wait before a purge');
+    .option('--yes', 'delete also internal topics, and do not wait before a purge');
   addAdminOptions(remove).action(async (names, options) => {
     const { errors, signal } = context;
-    const internal = names.find((name) => contentOf(name) !== undefined);
-    // Scripts that delete every topic of a test cluster keep working.
-    if (internal !== undefined && errors.isTerminal && !options.yes) {
-      const detail = `${internal} holds ${contentOf(internal)}; add --yes to delete them`;
-      throw new CommandError(ExitCode.refused, printable(detail));
-    }
+    const force = names.some(lossOfInternalTopic);
     await withClient(context, options, async (client) => {
       const { purge = false } = options;
       const impacts = await deletionImpacts(askingOf(client.admin(), context), names, purge);
-      const warned = await warnOfImpact(impacts, options, context);
-      const topics = await outcomesOf(client.admin().deleteTopics(names, { signal, purge }));
+      const warned = await warnOfImpact(impacts, force ? { yes: true } : options, context);
+      if (force) await confirm(options, context);
+      const topics = await outcomesOf(client.admin().deleteTopics(names, { signal, purge, force }));
       const deleted = successes(topics);
       const shown = [
         ...new Set(deleted.flatMap(({ name, snapshots }) => [name, snapshots ?? name])),
@@ -118,16 +113,4 @@ export function addDeletion(noun: Command, context: CommandContext): void {
       };
     }),
   );
-}
-
-/** What is lost with an internal topic. Undefined for any other. */
-function contentOf(topic: string): string | undefined {
-  if (topic === GROUPS_TOPIC) return 'the offsets of all consumer groups';
-  if (topic === QUEUE_STATE_TOPIC) return 'the marks by which all queues know their finished jobs';
-  if (topic === SCHEDULED_TOPIC) return 'all scheduled records that still wait';
-  if (topic === TRANSACTIONS_TOPIC)
-    return 'all transactional ids, whose open transactions would hang';
-  const prefix = redriveTopicOf('');
-  if (!topic.startsWith(prefix)) return undefined;
-  return `the only copies of the redriven jobs of queue ${topic.slice(prefix.length)}`;
 }

@@ -79,3 +79,17 @@ test('until the upgrade nothing needs a confirmation, which older clients cannot
   expect(await grow(world, 't', 2)).toBeUndefined();
   await world.run(world.admin.deleteQueue('q'));
 });
+
+test.each([
+  ['__consumer_offsets', 'the offsets of all consumer groups'],
+  ['__queue_state', 'their finished jobs'],
+  ['__redrive.q', 'redriven jobs of queue q'],
+])('%s is deleted only with a confirmation', async (name, content) => {
+  const { run, failure, admin } = await queueWorld();
+  await run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'earliest' }]));
+  await run(admin.describeQueue('q'));
+  const { topicId } = await run(admin.describeTopic(name));
+  expect(await failure(admin.deleteTopic(name, { purge: true }))).toMatchObject(refusal(content));
+  expect(await run(admin.describeTopic(name))).toMatchObject({ topicId });
+  await run(admin.deleteTopic(name, FORCE));
+});

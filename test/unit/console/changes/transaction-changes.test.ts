@@ -22,7 +22,10 @@ test('an open transaction is shown, and aborted only as a whole', async () => {
 });
 
 test('a hanging transaction is overdue, and is aborted in its partition', async () => {
-  const { call, make } = await world();
+  const { call, make, preview } = await world();
+  expect((await preview('deleteTopic', { topic: '__transaction_state' })).warnings).toEqual([
+    expect.stringContaining('holds all transactional ids'),
+  ]);
   await make('deleteTopic', { topic: '__transaction_state' });
   const { stray, oldest } = await call('transactions', {});
   expect(oldest).toMatchObject({ transactionalId: null, isOverdue: true });

@@ -90,3 +90,11 @@ test('a protected topic stays, and a store takes its snapshots along, also by id
     expect(world.world.broker.image.topicIds.size).toBe(left);
   }
 });
+
+test('an internal topic is refused', async () => {
+  const world = await ConnectionWorld.open({}, (each) => each.createTopic('__scheduled'));
+  const request = { topics: [], topicNames: ['__scheduled'], timeoutMs: 1000 };
+  expect((await world.ask('DeleteTopics', 5, request))['responses']).toMatchObject([
+    { errorCode: 44, errorMessage: expect.stringContaining('all scheduled records') },
+  ]);
+});

@@ -269,6 +269,7 @@ export interface CreatedTopic {
 export interface DeleteTopicsRequest {
   readonly names: readonly string[];
   readonly purge: boolean;
+  readonly force: boolean;
 }
 
 export interface DeleteTopicsResponse {

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { varveAtBroker } from '../../at-broker.ts';
-import { Captured } from '../../run-varve.ts';
 
 const { run } = await varveAtBroker();
 
@@ -19,32 +18,23 @@ test('topics are deleted, and those that are missing told', async () => {
   expect(left).toMatchObject([{ name: 'c' }]);
 });
 
-test('at a terminal, the offsets of all groups are deleted only with --yes', async () => {
+test('the offsets of all groups are deleted only with --yes', async () => {
   await run(['topic', 'create', 'd']);
   await run(['group', 'reset', 'g', '--topic', 'd', '--to', 'earliest']);
-  const remove = (...more) =>
-    run(['topic', 'delete', '__consumer_offsets', ...more], {
-      stderr: Object.assign(new Captured(), { isTTY: true }),
-    });
+  const remove = (...more) => run(['topic', 'delete', '__consumer_offsets', ...more]);
   expect((await remove()).stderr).toContain('add --yes');
   expect((await remove('--yes')).stdout).toBe('deleted __consumer_offsets\n');
 });
 
-test.each(['__redrive.q', '__queue_state', '__scheduled'])(
-  'at a terminal, %s needs --yes, too',
-  async (name) => {
-    await run(['queue', 'create', 'q', '--topic', 'c']);
-    await run(['queue', 'describe', 'q']);
-    await run(['produce', 'c', '--delay', '1h'], { input: 'later\n' });
-    const remove = (...more) =>
-      run(['topic', 'delete', 'd', name, ...more], {
-        stderr: Object.assign(new Captured(), { isTTY: true }),
-      });
-    expect(await remove()).toEqual({
-      code: 4,
-      stdout: '',
-      stderr: expect.stringMatching(`^varve: ${name} holds .*; add --yes`),
-    });
-    expect((await remove('--yes')).stdout).toContain(`${name}\n`);
-  },
-);
+test.each(['__redrive.q', '__queue_state', '__scheduled'])('%s needs --yes, too', async (name) => {
+  await run(['queue', 'create', 'q', '--topic', 'c']);
+  await run(['queue', 'describe', 'q']);
+  await run(['produce', 'c', '--delay', '1h'], { input: 'later\n' });
+  const remove = (...more) => run(['topic', 'delete', 'd', name, ...more]);
+  expect(await remove()).toEqual({
+    code: 4,
+    stdout: '',
+    stderr: expect.stringMatching(`^warning: ${name} is an internal .* holds .*\n.*add --yes`),
+  });
+  expect((await remove('--yes')).stdout).toContain(`${name}\n`);
+});

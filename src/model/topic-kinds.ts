@@ -57,6 +57,7 @@ export const keyedKind = (keyIndex: string | undefined): 'events' | 'table' | un
  * know that they are set.
  */
 export const isSafeguard = (key: string, value: string): boolean =>
-  ['deletion.protection', 'allowed.writes', DEAD_LETTERS_SETTING].includes(key) ||
+  ['deletion.protection', 'allowed.writes', DEAD_LETTERS_SETTING, 'access.mode'].includes(key) ||
+  key.startsWith('cluster.repair') ||
   key.startsWith('copy.') ||
   (key === 'key.index' && keyedKind(value) !== undefined);

@@ -41,13 +41,13 @@ interface ClusterSetting {
 }
 
 /** A lower value of these deletes records. */
-const RETENTION: readonly (keyof TopicDefaults)[] = [
+export const RETENTION: readonly (keyof TopicDefaults)[] = [
   'retentionMs',
   'retentionBytes',
   'deleteRetentionMs',
   'minCompactionLagMs',
 ];
-const lengthOf = (text: string): number =>
+export const lengthOf = (text: string): number =>
   Number(text) >= 0 ? Number(text) : Number.POSITIVE_INFINITY;
 
 const clusterSetting = (

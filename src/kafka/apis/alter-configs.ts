@@ -17,7 +17,8 @@ const response = {
 };
 
 /**
- * Replaces all settings of resources. Missing ones go back to their defaults, except safeguards.
+ * Replaces all settings of resources. Missing ones go back to their defaults, except safeguards
+ * and a retention that keeps more than its default.
  */
 export const alterConfigs: Api = api(
   { key: 33, name: 'AlterConfigs', versions: '0-2', flexible: '2+', request, response },

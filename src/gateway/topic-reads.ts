@@ -3,6 +3,7 @@ import type { TopicMetadata } from '../client/cluster/cluster-metadata.ts';
 import { VarveError } from '../client/errors.ts';
 import { isTransient } from '../client/keys/keyed-topic.ts';
 import { noPartition } from '../client/producer/partitioner.ts';
+import { secondsMistake } from '../codec/schedule-input.ts';
 import type { Timer } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
@@ -218,8 +219,11 @@ function positionOf(
   { topic, fromLatest, fromOffset, fromTimestampMs }: ReadRequest,
   partitions: number,
 ): StartPosition {
-  if (fromTimestampMs !== undefined)
+  if (fromTimestampMs !== undefined) {
+    const mistake = secondsMistake('from_timestamp_ms', fromTimestampMs);
+    if (mistake !== undefined) throw invalid(mistake);
     return { timestampMs: notNegative('from_timestamp_ms', fromTimestampMs) };
+  }
   if (fromOffset === undefined) return fromLatest ? 'latest' : 'earliest';
   if (partitions > 1)
     throw invalid(

@@ -1,3 +1,4 @@
+import { secondsMistake } from '../../codec/schedule-input.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { OffsetAnswer } from '../../rpc/generated/varve/v1/admin.ts';
 import type { OffsetSpec, RecordMethods } from '../api/admin-records.ts';
@@ -80,6 +81,8 @@ function offsetSpec(
 ): { earliest: true } | { latest: true } | { timestampMs: number } {
   if (at === 'earliest') return { earliest: true };
   if (at === 'latest') return { latest: true };
+  const mistake = secondsMistake('`timestampMs`', at?.timestampMs);
+  if (mistake !== undefined) throw argumentError(mistake);
   if (Number.isSafeInteger(at?.timestampMs)) return { timestampMs: at.timestampMs };
   throw argumentError(`\`at\` is 'earliest', 'latest' or {timestampMs}, not ${JSON.stringify(at)}`);
 }

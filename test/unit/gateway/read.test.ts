@@ -287,3 +287,11 @@ test('a reader is charged for its partitions', async () => {
   const [all, one] = add.mock.results.map(({ value }) => value.partitionBytes);
   expect(all - one).toBeGreaterThan(19 * 250);
 });
+
+test('a time in seconds is refused, by Read as by listOffsets', async () => {
+  const { refusal, failure, admin } = await gatewayWorld();
+  const timestampMs = 1_769_860_800;
+  expect(await refusal('read', { fromTimestampMs: timestampMs })).toContain('Unix seconds');
+  const listing = admin.listOffsets([{ topic: 't', partition: 0, at: { timestampMs } }]);
+  expect((await failure(listing)).message).toContain('Unix seconds');
+});

@@ -27,10 +27,11 @@ export interface ProducerRecord<K, V> {
    */
   readonly partition?: number;
   /** Ms since 1970; now, if not given. */
-  readonly timestampMs?: number;
+  readonly timestampMs?: number | null;
   /**
    * The record is dropped if one with the same key and id was stored within the topic's
    * `deduplication.window.ms`. 1 to 256 bytes. It needs a key, and no `partition` or `timestampMs`.
+   * A record that was read may have those, and gets the time of its arrival.
    */
   readonly deduplicationId?: string;
 }

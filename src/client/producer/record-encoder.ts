@@ -50,10 +50,14 @@ export class RecordEncoder {
       throw argumentError('a record has no `timestamp`; give its time as `timestampMs`');
     }
     for (const name in given) {
-      if (!isRecordField(name)) onlyKnown('a record', given, recordFields);
+      if (!isRecordField(name))
+        onlyKnown<object>('a record', given, 'diedAtMs' in given ? deadLetterFields : recordFields);
     }
-    // A record that was read has -1 for no time.
-    const hasTime = timestampMs !== undefined && !(timestampMs === -1 && 'offset' in given);
+    // For no time, a record that was read has -1, and a dead letter has null.
+    const hasTime =
+      timestampMs !== undefined &&
+      timestampMs !== null &&
+      !(timestampMs === -1 && 'offset' in given);
     const record = {
       key: key === undefined || key === null ? null : this.#encode('key', topic, key),
       value: value === null ? null : this.#encode('value', topic, value),
@@ -131,6 +135,15 @@ const recordFields = {
   offset: true,
   attempt: true,
   deduplicationId: true,
+} as const;
+
+const deadLetterFields = {
+  ...recordFields,
+  id: true,
+  attempts: true,
+  error: true,
+  stack: true,
+  diedAtMs: true,
 } as const;
 
 // Hot path: the same as `recordFields`, and faster than a look-up there.

@@ -185,3 +185,36 @@ test.each([[{}], [{ kind: 'x' }]])(
     expect((await run(producer.send(rest))).partition).toBe(3);
   },
 );
+
+test('a record that was read is sent on with a deduplication id', async () => {
+  const { client, admin, run } = await groupWorld();
+  const configs = { 'deduplication.window.ms': '1d' };
+  await run(admin.createTopics(['a', 'b'].map((name) => ({ name, configs }))));
+  const producer = client.producer();
+  await run(producer.send({ topic: 'a', key: 'k', value: 'x', deduplicationId: 'first' }));
+  const [record] = await run(Array.fromAsync(client.consumer({ ...all, topics: ['a'] })));
+  const duplicates = [];
+  for (const deduplicationId of ['x', 'x', 'y', 'first'])
+    duplicates.push(
+      (await run(producer.send({ ...record, topic: 'b', deduplicationId }))).duplicate,
+    );
+  expect(duplicates).toEqual([false, true, false, false]);
+});
+
+test('a dead letter is sent as it is, but not to a changed partition', async () => {
+  const { client, admin, send, run, pass, failure } = await groupWorld(2);
+  await run(admin.createQueue('q', { topics: ['t'] }));
+  await send([1], () => ({ partition: 0 }));
+  const queue = client.queue('q');
+  void queue.run((job) => job.reject('no'));
+  await pass(5_000);
+  await run(queue.close());
+  const [letter] = (await run(admin.listDeadLetters('q'))).letters;
+  const producer = client.producer();
+  for (const each of [letter, { ...letter, timestampMs: null }])
+    expect((await run(producer.send(each))).topic).toBe('t');
+  expect((await failure(producer.send({ ...letter, partition: 1 }))).message).toContain('`offset`');
+  expect(await failure(producer.send({ ...T0, value: 'x', id: 'a' }))).toMatchObject(
+    refusalOf('id'),
+  );
+});

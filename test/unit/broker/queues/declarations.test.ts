@@ -89,6 +89,17 @@ test('a rollback to a version without a filter gets all records again', async ()
   expect(seen).toEqual(['refund#1']);
 });
 
+test('a version that has deleted its filter gets all records, also beside the old one', async () => {
+  const { declare, sendKind, work, pass } = await world(only('charge'));
+  await declare({});
+  await sendKind('refund');
+  await declare(only('charge'));
+  await sendKind('void');
+  const { seen } = work();
+  await pass(500);
+  expect(seen).toEqual(['refund#1', 'void#1']);
+});
+
 test('a narrower filter is declared during an outage, and ends the old one at the next start', async () => {
   const { declare, admin, run, cluster, client, work, pass } = await world(only('charge', 'void'), {
     nodes: 3,
@@ -96,7 +107,7 @@ test('a narrower filter is declared during an outage, and ends the old one at th
   await run(admin.createTopic({ name: 'lone', partitionCount: 1, replicationFactor: 1 }));
   await cluster.move('lone', 0, 3);
   const topics = ['t', 'lone'];
-  await declare({ topics });
+  await declare({ topics, ...only('charge', 'void') });
   const producer = client.producer({ value: 'json' });
   const send = (value) => run(producer.send({ topic: 'lone', value, headers: { kind: 'void' } }));
   await send('waits');
@@ -134,7 +145,7 @@ test('a setting that a declaration omits keeps its value, until one removes it',
     backoff: { firstMs: 5, maxMs: 50 },
   });
   expect(set).toMatchObject(spec);
-  expect(await declare({})).toEqual(set);
+  expect(await declare(only('charge'))).toEqual(set);
   expect((await declare({ backoff: { firstMs: 7 } })).backoff).toEqual({ firstMs: 7, maxMs: 50 });
   const none = { order: 'none', rate: null, concurrency: null, filter: {} };
   const removed = await declare({ ...none, perKey: null, priorities: { t: 0 }, force: true });

@@ -5,6 +5,9 @@ import type { FindQueueStartsRequest } from '../../rpc/generated/varve/internal/
 import type { QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
 import { isStorageFailure, listOffset } from '../offsets/offsets.ts';
 
+/** In place of a time: the first offset from which retention has deleted no record. */
+export const UNEXPIRED = -2;
+
 /**
  * Where the records from a time on begin, in the partitions of a topic that this broker leads; at
  * their ends for -1.
@@ -15,9 +18,14 @@ export async function findLedStarts(
 ): Promise<QueueStart[]> {
   const starts: QueueStart[] = [];
   for (const partition of topicByName(replicas.image, topic)?.partitions.keys() ?? []) {
-    const list = (spec: 'latest' | { timestampMs: number }) =>
+    const list = (spec: 'earliest' | 'latest' | { timestampMs: number }) =>
       listOffset((claim) => replicas.find(claim), topic, partition, spec);
     try {
+      if (timestampMs === UNEXPIRED) {
+        const { error, harmlessFrom = 0 } = await list('earliest');
+        if (error === Errors.NONE) starts.push({ topic, partition, offset: harmlessFrom });
+        continue;
+      }
       // The end comes first, or a record that arrives between the two would be skipped.
       const end = await list('latest');
       const first = timestampMs < 0 ? end : await list({ timestampMs });

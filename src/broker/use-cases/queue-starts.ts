@@ -3,18 +3,23 @@ import { activeStandby, GROUPS_TOPIC, metadataLevel, topicByName } from '../../m
 import { ApiError, Errors } from '../../model/errors.ts';
 import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
 import type { CreateQueueRequest, QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
+import { UNEXPIRED } from '../queues/led-starts.ts';
+import { findStarts } from '../share/queue-leaders.ts';
 import type { Context } from './use-case.ts';
 
 /**
  * Where a declared queue begins. A new one that is not placed goes on where the consumer group of
  * its name has stopped, or it would repeat the finished work.
  *
- * @throws ApiError POLICY_VIOLATION while that group runs, and a retriable one without a coordinator
+ * @throws ApiError POLICY_VIOLATION while that group runs, or if retention has passed it; a
+ *   retriable one without its coordinator or a leader
  */
 export async function startsOf(
-  { metadata: { image }, groups, queues }: Context,
+  context: Context,
   { name, topics, starts, fromEarliest }: CreateQueueRequest,
 ): Promise<readonly QueueStart[]> {
+  const { metadata, groups, queues } = context;
+  const { image } = metadata;
   if (fromEarliest || starts.length > 0 || image.queues.has(name)) return starts;
   const mayHaveGroup = topicByName(image, GROUPS_TOPIC) && !activeStandby(image);
   // Nodes of 0.5.0 cannot be asked.
@@ -22,7 +27,32 @@ export async function startsOf(
   checkQueueName(name);
   const coordinator = queues.peerAt(await groups.find(name));
   const progress = await coordinator.findGroupProgress({ groupId: name, topics });
-  if (progress.starts.length === 0 || !progress.hasMembers) return progress.starts;
+  if (progress.starts.length === 0 || !progress.hasMembers) {
+    await checkNotPassed(context, name, progress.starts);
+    return progress.starts;
+  }
   const detail = `queue ${name} would go on where group ${name} is, but that group still has members; stop them first, or place the queue with \`from\` (--from)`;
+  throw new ApiError(Errors.POLICY_VIOLATION, detail);
+}
+
+async function checkNotPassed(
+  { metadata: { image }, queues }: Context,
+  name: string,
+  starts: readonly QueueStart[],
+): Promise<void> {
+  const choices: string[] = [];
+  for (const [topic, ofGroup] of Map.groupBy(starts, ({ topic }) => topic)) {
+    // The controller refuses a topic that does not exist.
+    if (topicByName(image, topic) === undefined) continue;
+    const kept = await findStarts(image, topic, UNEXPIRED, queues);
+    if (kept === undefined)
+      throw new ApiError(Errors.LEADER_NOT_AVAILABLE, `a partition of ${topic} has no leader`);
+    const firsts = new Map(kept.map(({ partition, offset }) => [partition, offset]));
+    const passed = ofGroup.filter(({ partition, offset }) => offset < (firsts.get(partition) ?? 0));
+    if (passed.length > 0)
+      choices.push(`--topic ${topic}:${passed.map(({ partition }) => partition).join()}`);
+  }
+  if (choices.length === 0) return;
+  const detail = `queue ${name} would go on where group ${name} is, but retention has deleted records that the group has not read; to go on without them, run "varve group reset ${name} ${choices.join(' ')} --to earliest"`;
   throw new ApiError(Errors.POLICY_VIOLATION, detail);
 }

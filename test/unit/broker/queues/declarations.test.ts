@@ -204,6 +204,23 @@ test('a new queue goes on where the group of its name has stopped', async () => 
   expect((await run(admin.describeQueue('g'))).waiting).toBe(3);
 });
 
+test('a new queue does not take over a group that retention has passed', async () => {
+  const { client, admin, run, failure, pass, send } = await world();
+  await run(admin.deleteQueue('q'));
+  await send([1]);
+  const consumer = client.consumer({ group: 'g', topics: ['t'] });
+  void consumer.run(() => {});
+  await pass(10_000);
+  await run(consumer.close());
+  await send([2]);
+  await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': '1m' } }]));
+  await pass(700_000);
+  const create = () => admin.createQueue('g', { topics: ['t'] });
+  expect((await failure(create())).message).toContain('reset g --topic t:0 --to earliest');
+  await run(admin.resetGroupOffsets('g', [{ topic: 't', partition: 0, to: 'earliest' }]));
+  await run(create());
+});
+
 test.each(['createQueue', 'alterQueue'])(
   'a job that arrives while %s is on its way to narrow the filter stays a job',
   async (method) => {

@@ -46,6 +46,7 @@ export const WARNING_PHRASES = [
   'a job has failed',
   '`onError` has thrown',
   'a job becomes a dead letter',
+  'an erase marker cannot be rejected',
   'a worker has lost jobs',
   'a worker reaches no broker',
   'a worker cannot store a reply',

@@ -33,6 +33,8 @@ export class DyingJobs {
   readonly #deps: QueueDeps;
   readonly #retrier: QueueRetrier;
   readonly #dying: Job[] = [];
+  /** The offsets of the markers that were sent back, some of which may be finished by now. */
+  readonly #markers = new Set<number>();
   #isCopying = false;
   /** The most jobs of one copy. */
   #limit = DEAD_LETTERS_AT_A_TIME;
@@ -46,7 +48,15 @@ export class DyingJobs {
   }
 
   get obstacle(): string {
-    return this.#retrier.obstacle;
+    this.#forgetFinishedMarkers();
+    const [offset] = this.#markers;
+    if (this.#retrier.obstacle !== '' || offset === undefined) return this.#retrier.obstacle;
+    return `workers keep failing the erase marker at offset ${offset}, and later events of its key wait; let them accept a job whose value is null`;
+  }
+
+  #forgetFinishedMarkers(): void {
+    for (const offset of this.#markers)
+      if (this.#source.jobs.jobAt(offset) === undefined) this.#markers.delete(offset);
   }
 
   /** The jobs must already be stored as dying. */
@@ -84,6 +94,7 @@ export class DyingJobs {
         ({ isMarker }) => (isMarker ? 'markers' : 'dead'),
       );
       if (this.#owner.signal.aborted) return;
+      this.#forgetFinishedMarkers();
       for (const { job } of markers) this.#revive(job);
       // The stored errors of erased jobs must go, also while no dead letter can be written.
       this.#dying.unshift(...unread);
@@ -117,6 +128,7 @@ export class DyingJobs {
     const firstMs = Math.max(firstBackoffMs, MIN_RETRY_MS);
     const maxMs = Math.max(maxBackoffMs, MIN_RETRY_MS);
     const waitMs = backoffMs({ firstMs, maxMs }, job.failures - 1, this.#deps.random);
+    this.#markers.add(job.offset);
     this.#source.jobs.revive(job, this.#deps.nowMs(), waitMs);
     this.#source.changed();
     this.#owner.wake();

@@ -1,5 +1,6 @@
 import { enterScope, followPromises, runInScope } from '../../env/async-scopes.ts';
 import { stackTraceOf } from '../../model/stack-trace.ts';
+import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import type { Handler } from '../api/group.ts';
 import type * as api from '../api/queue.ts';
@@ -185,6 +186,7 @@ export class Queue<
         handler(job as Job<unknown, unknown>, context),
       );
       const failure = reply && (await reply.settle(AcknowledgeType.accept, result));
+      this.#warnOfRejectedMarker(delivery);
       worker.finish(delivery, AcknowledgeType.accept);
       if (failure !== undefined && onError !== undefined)
         await this.#tell(failure, delivery, job, onError);
@@ -193,6 +195,14 @@ export class Queue<
       if (reply) await reply.settle(AcknowledgeType.retry, reason);
       worker.finish(delivery, AcknowledgeType.retry, reason);
     }
+  }
+
+  #warnOfRejectedMarker(delivery: Delivery): void {
+    if (delivery.type !== AcknowledgeType.reject) return;
+    const { value, headers } = delivery.job.record;
+    if (value !== undefined || !headers.some(({ key }) => key === ERASE_HEADER)) return;
+    const advice = argumentError('accept a job whose value is null, or its key stays held up');
+    this.#warn('an erase marker cannot be rejected', advice, delivery);
   }
 
   /** Never rejects. */
@@ -220,6 +230,7 @@ export class Queue<
         const job = await this.#jobOf(worker, delivery, reply);
         if (job === undefined) continue;
         yield { delivery, job };
+        this.#warnOfRejectedMarker(delivery);
         if (reply) await reply.settle(AcknowledgeType.accept, null);
         worker.finish(delivery, AcknowledgeType.accept);
       }

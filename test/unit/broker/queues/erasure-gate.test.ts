@@ -149,3 +149,18 @@ test('a marker that keeps failing becomes no dead letter, and later events wait 
   expect(seen.slice(-2)).toEqual([expect.stringMatching(/^null#/), 'later#1']);
   expect(await world.counts()).toEqual({ waiting: 0, running: 0, retrying: 0, dead: 0 });
 });
+
+test('a rejected marker is an obstacle until it is accepted, and its worker is told', async () => {
+  const world = await erasureWorld();
+  const obstacles = async () => (await world.run(world.admin.describeQueue('q'))).obstacles;
+  await world.erase('a');
+  let rejects = true;
+  world.work((job) => (rejects ? job.reject('no address') : undefined));
+  await world.pass(5_000);
+  expect(await obstacles()).toEqual([expect.stringContaining('erase marker at offset 0')]);
+  expect(JSON.stringify(await world.run(world.admin.checkHealth()))).toContain('erase marker');
+  expect(world.warnings().join()).toContain('an erase marker cannot be rejected');
+  rejects = false;
+  await world.pass(60_000);
+  expect(await obstacles()).toEqual([]);
+});

@@ -194,3 +194,11 @@ test.each(['topics', 'tables'])('pruning %s with records is a warning', async (s
   const { warnings } = await run(apply(admin, 'prefixes: s.', true, 0));
   expect(warnings).toEqual([expect.stringContaining('s.full has up to 1 record')]);
 });
+
+test('fewer attempts are a warning only if the file omits them', async () => {
+  const { run, admin } = await queueWorld({ attempts: 100 });
+  const warningsOf = async (more: string) =>
+    (await run(apply(admin, `queues: { q: { topics: [t]${more} } }`))).warnings;
+  expect(await warningsOf(', attempts: 50')).toEqual([]);
+  expect(await warningsOf('')).toEqual([expect.stringContaining('5 attempts instead of 50')]);
+});

@@ -24,7 +24,7 @@ import { RunningWrites } from './running-writes.ts';
 import { Sends } from './send.ts';
 import { Sessions } from './sessions.ts';
 import { invalid, responseTo } from './statuses.ts';
-import { type MemberCursor, memberCursor, type TopicCursor, topicCursor } from './tokens.ts';
+import { type MemberCursor, memberCursor, readTopicCursor, type TopicCursor } from './tokens.ts';
 import { TopicReads } from './topic-reads.ts';
 
 export type RequestOf<Name extends keyof RecordMethods> = ReturnType<
@@ -46,7 +46,7 @@ const cursorOfMember = ({ cursor }: { readonly cursor: string }): MemberCursor |
   cursor === '' ? undefined : memberCursor.read(cursor);
 
 const cursorOfReader = ({ cursor, key }: ReadRequest): TopicCursor | undefined =>
-  cursor === '' || key !== undefined ? undefined : topicCursor.read(cursor);
+  cursor === '' || key !== undefined ? undefined : readTopicCursor(cursor);
 
 const hasNoSessions = ({ isRefused, errorCode }: RpcStatus): boolean =>
   isRefused || errorCode === Errors.BROKER_STOPPING.code;

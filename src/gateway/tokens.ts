@@ -32,6 +32,10 @@ class Token<Field extends string> {
     return bytes.toString('base64url');
   }
 
+  isKindOf(text: string): boolean {
+    return text.length <= MAX_CURSOR_BYTES && numbersIn(text)[0] === this.#kind;
+  }
+
   /** @throws ApiError */
   read(text: string): Record<Field, number> & { readonly offsets: number[] } {
     const [kind, ...numbers] = text.length > MAX_CURSOR_BYTES ? [] : numbersIn(text);
@@ -94,16 +98,41 @@ export const sendId: Token<
   },
 );
 
+type ReadField = 'node' | 'topic' | 'partition';
+
+const READ_REFUSAL = notFrom('a Read without a key');
+const READ_RANGES = { node: NODE, topic: ANY, partition: [-1, MAX_INT32] } as const;
+
 /** `node` may have fetched ahead. `partition` is -1 for all. */
-export const topicCursor: Token<'node' | 'topic' | 'partition'> = new Token(
-  2,
-  notFrom('a Read without a key'),
-  {
-    node: NODE,
-    topic: ANY,
-    partition: [-1, MAX_INT32],
-  },
-);
+export const topicCursor: Token<ReadField> = new Token<ReadField>(2, READ_REFUSAL, READ_RANGES);
+
+/** After the offsets comes a number for each: 0, or 1 more than `seenTo` is ahead of it. */
+const watchedCursor = new Token<ReadField>(5, READ_REFUSAL, READ_RANGES);
+
+export interface TopicCursor extends Record<ReadField, number> {
+  readonly offsets: readonly number[];
+  /** See `read-tombstones.ts`. Missing below `WATCHED_CURSORS_LEVEL`. */
+  readonly seenTo?: readonly (number | undefined)[] | undefined;
+}
+
+export function writeTopicCursor({ offsets, seenTo, ...fields }: TopicCursor): string {
+  if (seenTo === undefined) return topicCursor.write(fields, offsets);
+  const ahead = offsets.map((offset, at) =>
+    seenTo[at] === undefined ? 0 : 1 + Math.max(0, seenTo[at] - offset),
+  );
+  return watchedCursor.write(fields, [...offsets, ...ahead]);
+}
+
+/** @throws ApiError */
+export function readTopicCursor(text: string): TopicCursor {
+  if (!watchedCursor.isKindOf(text)) return topicCursor.read(text);
+  const { offsets, ...fields } = watchedCursor.read(text);
+  if (offsets.length % 2 !== 0) throw invalid(READ_REFUSAL);
+  const seenTo = offsets
+    .splice(offsets.length / 2)
+    .map((ahead, at) => (ahead === 0 ? undefined : offsets[at]! + ahead - 1));
+  return { ...fields, offsets, seenTo };
+}
 
 export const keyCursor: Token<'topic' | 'key' | 'version'> = new Token(
   3,
@@ -131,5 +160,4 @@ export const memberCursor: Token<'node' | 'user' | 'subject' | 'member' | 'seria
     leaseMs: [LEASE_MS.min, LEASE_MS.max],
   });
 
-export type TopicCursor = ReturnType<typeof topicCursor.read>;
 export type MemberCursor = ReturnType<typeof memberCursor.read>;

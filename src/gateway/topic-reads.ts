@@ -6,6 +6,7 @@ import { noPartition } from '../client/producer/partitioner.ts';
 import { secondsMistake } from '../codec/schedule-input.ts';
 import type { Timer } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
+import { WATCHED_CURSORS_LEVEL } from '../model/features.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import { MAX_RECORDS } from '../rpc/api/record-service.ts';
 import { onBehalfOf } from '../rpc/callers.ts';
@@ -24,10 +25,11 @@ import {
   topicOf,
 } from './call.ts';
 import type { NeedsPermit } from './large-responses.ts';
+import { type SeenTo, seenAfter } from './read-tombstones.ts';
 import { USUAL_LIMIT } from './records.ts';
 import type { Sessions } from './sessions.ts';
 import { invalid, recreated } from './statuses.ts';
-import { hashOf, type TopicCursor, topicCursor } from './tokens.ts';
+import { hashOf, type TopicCursor, writeTopicCursor } from './tokens.ts';
 import { endsFor, type ReadStart, TopicReader } from './topic-reader.ts';
 import { Watch } from './watch.ts';
 
@@ -62,8 +64,8 @@ export class TopicReads {
       topic: hashOf(start.topic.topicId),
       partition: request.partition ?? -1,
     };
-    const cursorAt = (offsets: readonly number[]): string => topicCursor.write(fields, offsets);
-    const first = cursorAt(start.offsets);
+    const seenTo = seenAtStart(call, request, given, start);
+    const first = writeTopicCursor({ ...fields, offsets: start.offsets, seenTo });
     const keyOf = (cursor: string): string =>
       `${onBehalfOf(caller)} ${request.topic} ${request.skipDeleted} ${cursor}`;
     // A caller must not wait for another one's quota.
@@ -87,12 +89,18 @@ export class TopicReads {
       for (; 'neededBytes' in read; read = await readOwn())
         await call.permit.take(read.neededBytes);
       const { reader, records } = read;
-      const cursor = cursorAt(reader.offsets);
+      const { offsets, warnings } = reader;
+      const page = { records, ends: offsets, warnings };
+      const seen = await (seenTo && seenAfter(call, start, seenTo, page))?.catch((error) => {
+        reader.end();
+        throw error;
+      });
+      const cursor = writeTopicCursor({ ...fields, offsets, seenTo: seen });
       watch.hasNews = cursor !== first;
       if (watch.hasNews || this.#watches.get(place) === watch)
         this.#park(call, reader, keyOf(cursor));
       else reader.end();
-      return { ...response, records, cursor, warnings: reader.warnings.splice(0) };
+      return { ...response, records, cursor, warnings: warnings.splice(0) };
     } catch (error) {
       watch.hasNews = !caller.signal.aborted;
       throw explained(error, request.topic);
@@ -204,6 +212,19 @@ async function startOf(
     ? places.map((_, at) => cursor.offsets[at] ?? 0)
     : await call.client.deps.offsets.find(places, positionOf(request, count), limits);
   return { topic, first, offsets, skipDeleted };
+}
+
+/** Undefined while nodes of 0.5.0 may get the cursor. */
+function seenAtStart(
+  { node }: Call,
+  { fromLatest }: ReadRequest,
+  cursor: TopicCursor | undefined,
+  { offsets }: ReadStart,
+): SeenTo | undefined {
+  if (cursor?.seenTo !== undefined) return cursor.seenTo;
+  if (node.metadataLevel() < WATCHED_CURSORS_LEVEL) return undefined;
+  // A reader that begins at the end needs every change from there on.
+  return cursor === undefined && fromLatest ? offsets : [];
 }
 
 async function isAtEnd(call: Call, { topic, first, offsets }: ReadStart): Promise<boolean> {

@@ -57,6 +57,15 @@ export class OffsetLookup {
     return (await this.#find(partitions, from, options, false)) as number[];
   }
 
+  /** How far compaction has come, in the order of the partitions. */
+  async findCompaction(
+    partitions: readonly LookupPartition[],
+    options: OffsetLookupOptions,
+  ): Promise<Pick<OffsetAnswer, 'tombstonesFrom' | 'compactedTo'>[]> {
+    const queries = partitions.map((each) => queryOf(each, { earliest: true }));
+    return (await this.#answers(queries, options, false)) as OffsetAnswer[];
+  }
+
   /** Looks up offsets. Gives undefined for partitions whose leaders have not responded in time. */
   findSome(
     partitions: readonly LookupPartition[],

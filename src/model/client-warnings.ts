@@ -85,6 +85,8 @@ export const WARNING_PHRASES = [
   // Admin
   'loses the last user who may work on',
   'a history waits to be undeleted',
+  'and this client could not set it',
+  'exists, and keeps what differs from this call',
   'in use was restored from a backup of',
   'keys move to other partitions',
   'gets the copied events twice if it subscribes to both',

@@ -16,6 +16,7 @@ import { forceOf, onlyKnown, topicName } from '../options.ts';
 import { ofNode } from '../warnings.ts';
 import { type AdminCalls, asText, topicOutcome } from './admin-calls.ts';
 import { BRIEFLY, orNothing } from './briefly.ts';
+import { reconcile } from './existing-topic.ts';
 import { readingGroups, warningOfLag } from './lagging-groups.ts';
 import { replacedHistories } from './replaced-histories.ts';
 
@@ -31,12 +32,19 @@ const PROTECTION = 'deletion.protection';
 const keyedNames = ['partitionCount', 'replicationFactor', 'configs', 'force'];
 
 export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
+  const deps = { admin, logger: calls.logger };
+
   /** A service that creates its topic at each start cannot tell what it has got. */
-  async function warnOfHistory(name: string, { signal }: KeyedTopicOptions): Promise<void> {
+  async function afterDeclaring(
+    { topic, isNew }: { readonly topic: CreatedTopic; readonly isNew: boolean },
+    options: KeyedTopicOptions,
+  ): Promise<CreatedTopic> {
+    const { signal } = options;
     const limits = { ...BRIEFLY, ...(signal && { signal }) };
     const deleted = (await orNothing(admin.listDeletedTopics(limits))) ?? [];
-    for (const text of replacedHistories(deleted.filter((each) => each.name === name)))
+    for (const text of replacedHistories(deleted.filter(({ name }) => name === topic.name)))
       calls.logger.warn({}, text);
+    return isNew ? topic : await reconcile(deps, topic, options, options);
   }
 
   async function protect(name: string, call: CallOptions): Promise<void> {
@@ -95,18 +103,23 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
   /** Replaces each TOPIC_ALREADY_EXISTS with the topic that is there. */
   async function withExisting(
     outcomes: Outcome<CreatedTopic>[],
+    specs: readonly TopicSpec[],
     options: CallOptions,
+    validateOnly: boolean,
   ): Promise<Outcome<CreatedTopic>[]> {
     const names = outcomes
       .filter(({ error }) => error?.code === 'TOPIC_ALREADY_EXISTS')
       .map(({ name }) => name);
     if (names.length === 0) return outcomes;
-    const existing = new Map(
-      (await admin.describeTopics(names, options)).map((topic) => [
-        topic.name,
-        { ...summaryOf(topic), error: topic.error },
-      ]),
-    );
+    const declared = new Map(specs.map((spec) => [spec.name, spec]));
+    const existing = new Map<string, Outcome<CreatedTopic>>();
+    for (const { error, ...found } of await admin.describeTopics(names, options)) {
+      const [topic, spec] = [summaryOf(found), declared.get(found.name)!];
+      const result = error
+        ? topic
+        : await reconcile(deps, topic, spec, { ...options, validateOnly });
+      existing.set(found.name, { ...result, error });
+    }
     return outcomes.map((outcome) => existing.get(outcome.name) ?? outcome);
   }
 
@@ -135,7 +148,9 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
       const call = (some: typeof request.topics, limits: CallOptions) =>
         calls.call(adminMethods.createTopics, { ...request, topics: some }, limits);
       const outcomes = (await calls.withinQuota(request.topics, call, options)).map(topicOutcome);
-      return ifNotExists ? await withExisting(outcomes, ofCall) : outcomes;
+      return ifNotExists
+        ? await withExisting(outcomes, topics, ofCall, request.validateOnly)
+        : outcomes;
     },
 
     async createTopic(topic, options = {}) {
@@ -145,12 +160,12 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
     async createEventStore(name, options = {}) {
       calls.check('createEventStore', options, ...keyedNames, 'snapshots');
       const { snapshots = false, ...ofEvents } = options;
-      const { topic, configs, isNew } = await createKeyed(name, 'events', ofEvents);
-      await warnOfHistory(name, options);
+      const { configs, ...made } = await createKeyed(name, 'events', ofEvents);
+      const topic = await afterDeclaring(made, options);
       if (!snapshots) return topic;
       const { signal, timeoutMs } = ofEvents;
       const call = { ...(signal && { signal }), ...(timeoutMs && { timeoutMs }) };
-      const [present] = isNew ? [] : await admin.describeConfigs([name], call);
+      const [present] = made.isNew ? [] : await admin.describeConfigs([name], call);
       // A producer may not read the settings of a topic that exists. Then those of this call count.
       if (present?.error && present.error.code !== 'TOPIC_AUTHORIZATION_FAILED')
         throw present.error;
@@ -170,9 +185,7 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
 
     async createTable(name, options = {}) {
       calls.check('createTable', options, ...keyedNames);
-      const { topic } = await createKeyed(name, 'table', options);
-      await warnOfHistory(name, options);
-      return topic;
+      return await afterDeclaring(await createKeyed(name, 'table', options), options);
     },
 
     async deleteTopics(names, options = {}) {

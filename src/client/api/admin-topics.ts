@@ -3,8 +3,9 @@ import type { CallOptions, ForceOption, Outcome, ValidateOption } from './calls.
 /** Options of `createTopic` and `createTopics`. */
 export interface CreateTopicOptions extends CallOptions, ForceOption, ValidateOption {
   /**
-   * True: a topic that exists is not an error. It keeps its partitions and settings, and the result
-   * describes it as it is. False by default.
+   * True: a topic that exists is not an error. It gets a declared `retention.ms`,
+   * `retention.bytes` or `deletion.protection` that keeps more. It keeps everything else, and the
+   * result lists the `differences`. False by default.
    */
   readonly ifNotExists?: boolean;
 }
@@ -19,6 +20,21 @@ export interface CreatedTopic {
   readonly partitionCount: number;
   /** How many brokers keep each partition. */
   readonly replicationFactor: number;
+  /**
+   * What a topic that existed has kept against the call; missing if nothing. Its settings are
+   * compared only if the caller may describe them.
+   */
+  readonly differences?: readonly TopicDifference[];
+}
+
+/** Something in which a topic differs from its declaration. */
+export interface TopicDifference {
+  /** `partitionCount`, `replicationFactor`, or the key of a setting. */
+  readonly setting: string;
+  /** The value in the call, as text. */
+  readonly declared: string;
+  /** The topic's value; undefined if there is no such setting. */
+  readonly actual: string | undefined;
 }
 
 /** A topic to create. Omitted fields take the broker's defaults. */
@@ -186,8 +202,8 @@ export interface TopicMethods {
   /**
    * Creates a topic for `client.table`, unless it exists. Fails with TOPIC_ALREADY_EXISTS if it is
    * of another kind, or has another `partitionCount` than the given one. While a deleted store or
-   * table of this name can be undeleted, it needs `force`. One that exists keeps its settings, but
-   * gets a `deletion.protection` that `configs` turns on. The call fails if it cannot set that.
+   * table of this name can be undeleted, it needs `force`. One that exists is treated as with
+   * `ifNotExists`. The call fails if it cannot set that.
    */
   createTable(name: string, options?: KeyedTopicOptions): Promise<CreatedTopic>;
 

@@ -218,3 +218,24 @@ test('a dead letter is sent as it is, but not to a changed partition', async () 
     refusalOf('id'),
   );
 });
+
+test('a topic that exists gets what keeps more, and the caller is told of the rest', async () => {
+  const { admin, run, warnings } = await groupWorld();
+  const name = 'orders';
+  const declare = (spec, options = {}) =>
+    run(admin.createTopic({ name, ...spec }, { ifNotExists: true, ...options }));
+  const configs = { 'retention.ms': '1d', 'max.message.bytes': '1MiB' };
+  await declare({ configs });
+  expect([(await declare({ configs })).differences, warnings()]).toEqual([undefined, []]);
+  const forEver = { configs: { 'retention.ms': -1 } };
+  expect((await declare(forEver, { validateOnly: true })).differences).toHaveLength(1);
+  expect((await declare(forEver)).differences).toBeUndefined();
+  expect((await declare({ configs, partitionCount: 6 })).differences).toEqual([
+    { setting: 'partitionCount', declared: '6', actual: '1' },
+    { setting: 'retention.ms', declared: '1d', actual: '-1' },
+  ]);
+  expect(warnings()).toEqual([expect.stringContaining('partitionCount is 1, not 6')]);
+  await run(admin.createEventStore('s'));
+  const again = admin.createEventStore('s', { configs: { 'max.message.bytes': 5_000_000 } });
+  expect((await run(again)).differences).toMatchObject([{ setting: 'max.message.bytes' }]);
+});

@@ -93,9 +93,9 @@ const specOf = ({ partitions, replicationFactor, config = {} }: CreateOptions) =
 });
 
 function resultOf(text: string, topic: CreatedTopic): CommandResult {
-  const { name, topicId, partitionCount, replicationFactor } = topic;
+  const { name, topicId, partitionCount, replicationFactor, differences } = topic;
   return {
-    json: { name, topicId, partitionCount, replicationFactor },
+    json: { name, topicId, partitionCount, replicationFactor, ...(differences && { differences }) },
     text: `${text} (partitions: ${partitionCount}, replication factor: ${replicationFactor})\n`,
   };
 }

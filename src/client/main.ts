@@ -131,6 +131,7 @@ export type {
   PartitionDescription,
   PurgeOption,
   TopicDescription,
+  TopicDifference,
   TopicListing,
   TopicMethods,
   TopicSpec,

@@ -206,8 +206,10 @@ test('a read behind an open transaction is at the end', async () => {
 });
 
 test('the long poll of a user who is deleted meanwhile gets no record', async () => {
-  const { ask, begin, user, admin, run, pass, failure } = await gatewayWorld();
-  await user('ann', { consumer: 't', group: 'g' });
+  const { ask, begin, user, grant, admin, run, pass, failure } = await gatewayWorld();
+  await user('ann');
+  // Her own grants would go with her, so the login would not be what stops her.
+  await grant('*', { consumer: 't', group: 'g' });
   const poll = failure.bind(null, begin('read', { user: 'ann', waitMs: 20_000 }));
   await pass(500);
   await run(admin.deleteUser('ann'));

@@ -123,7 +123,7 @@ async function throughput(site: Site): Promise<void> {
   for (const [name, load] of Object.entries(loads)) {
     await using producer = shop.producer();
     const turn = async (mode: string, seconds = TURNS.seconds) => {
-      await root.admin().alterBrokerConfigs({ set: { 'access.mode': mode } });
+      await root.admin().alterBrokerConfigs({ set: { 'access.mode': mode } }, { force: true });
       await sleep(TURNS.settleMs);
       const before = cpuOf(nodes);
       const { sent, perSecond } = await sendFor(producer, topic, seconds, load);

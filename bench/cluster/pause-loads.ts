@@ -190,7 +190,7 @@ async function createTopics(client: Client, count: number, partitionCount: numbe
 }
 
 async function alter(client: Client, name: string, set: Record<string, string>): Promise<void> {
-  succeeded(await client.admin().alterConfigs([{ name, set }]));
+  succeeded(await client.admin().alterConfigs([{ name, set }], { force: true }));
 }
 
 function succeeded(outcomes: readonly { readonly error?: unknown }[]): void {

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Quota } from '../client/api/admin-access.ts';
 import type { QueueSettings, QueueSpec } from '../client/api/admin-queues.ts';
 import { type Acl, aclText } from '../model/acl.ts';
+import { withUnit } from '../operations/setting-text.ts';
 import type { TopicStep } from '../operations/topic-plan.ts';
 import { type Configs, quotaName, RATES, resolveQueue, type TopicType } from './resources.ts';
 
@@ -46,16 +47,16 @@ export const addedTopics = ({ before, after }: Pick<QueueChange, 'before' | 'aft
 export const removedTopics = ({ before, after }: QueueChange): string[] =>
   before.topics.filter((topic) => !after.topics.includes(topic));
 
-const textOf = (value: unknown): string =>
-  typeof value === 'string' ? value : JSON.stringify(value);
+const textOf = (key: string, value: unknown): string =>
+  withUnit(key, typeof value === 'string' ? value : JSON.stringify(value));
 
 const arrow = (key: string, from: unknown, to: unknown, absent = 'none'): string =>
-  `${key} ${[from ?? absent, to ?? absent].map(textOf).join(' -> ')}`;
+  `${key} ${[from ?? absent, to ?? absent].map((value) => textOf(key, value)).join(' -> ')}`;
 
 /** The line of the plan. A new topic or queue shows its settings, so that a wrong unit can be seen. */
 export function planText(step: Step): string {
   const shown = Object.entries(settingsOfNew(step)).filter(([, value]) => value !== undefined);
-  const texts = shown.map(([key, value]) => `${key} ${textOf(value)}`);
+  const texts = shown.map(([key, value]) => `${key} ${textOf(key, value)}`);
   return texts.length === 0 ? stepText(step) : `${stepText(step)}: ${texts.join(', ')}`;
 }
 

@@ -155,14 +155,14 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
       .map(describeEntry)
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
   }),
-  async alterBrokerConfigs({ nodeId, set, unset, validateOnly }, broker) {
+  async alterBrokerConfigs({ nodeId, set, unset, validateOnly, force }, broker) {
     const changes = [{ name: `${nodeId ?? ''}`, set, unset }];
-    const { error: refusal } = (await broker.alterBrokerConfigs(changes, validateOnly))[0]!;
+    const { error: refusal } = (await broker.alterBrokerConfigs(changes, validateOnly, force))[0]!;
     if (refusal !== undefined) throw new ApiError(refusal.error, refusal.detail);
     return {};
   },
-  alterConfigs: async ({ topics, validateOnly }, broker) => ({
-    topics: outcomes(await broker.alterTopicConfigs(topics, validateOnly)),
+  alterConfigs: async ({ topics, validateOnly, force }, broker) => ({
+    topics: outcomes(await broker.alterTopicConfigs(topics, validateOnly, force)),
   }),
 
   listOffsets: async ({ partitions, confirmed, readCommitted }, broker) => ({

@@ -152,9 +152,10 @@ export class Copier {
       const had = closedTopic(image, topic).configs;
       const changed = Object.entries(configs).filter(([key, value]) => had.get(key) !== value);
       if (changed.length === 0) continue;
-      await cluster.client
-        .admin()
-        .alterConfigs([{ name, set: Object.fromEntries(changed) }], cluster.limits);
+      await cluster.client.admin().alterConfigs([{ name, set: Object.fromEntries(changed) }], {
+        ...cluster.limits,
+        force: true,
+      });
       for (const [key, value] of changed.filter(([each]) => !Object.hasOwn(this.#configs, each)))
         warn(`${key} of ${name} is now ${value}, as in Kafka; --config keeps another value`);
     }

@@ -127,8 +127,9 @@ async function alter(
   try {
     const { broker } = context;
     if (type === GROUP) return await broker.alterGroupConfigs(changes, validateOnly);
-    if (type === BROKER) return await broker.alterBrokerConfigs(changes, validateOnly);
-    return await broker.alterTopicConfigs(changes, validateOnly);
+    // Kafka's tools cannot confirm, so what they ask for counts as confirmed.
+    if (type === BROKER) return await broker.alterBrokerConfigs(changes, validateOnly, true);
+    return await broker.alterTopicConfigs(changes, validateOnly, true);
   } catch (thrown) {
     const error = outcomeOf(thrown);
     return changes.map(({ name }) => ({ name, error }));

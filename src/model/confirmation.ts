@@ -6,9 +6,17 @@ const HOW = '. To do it anyway, pass `force: true` (--yes)';
 /** Refuses a change that would lose something as a side effect, until its caller confirms it. */
 export const unconfirmed = (loss: string): Refusal => ({ error: UNCONFIRMED, detail: loss + HOW });
 
+/** One confirmation covers all losses, so one refusal names them. Any other refusal comes first. */
+export function alsoLosing(loss: string, other: Refusal | undefined): Refusal {
+  if (other === undefined) return unconfirmed(loss);
+  return other.error === UNCONFIRMED
+    ? { ...other, detail: `${loss}. Also, ${other.detail}` }
+    : other;
+}
+
 /** What would be lost, if an error is such a refusal. */
 export function lossIn(error: unknown): string | undefined {
   const { reason, message } = Object(error);
   if (reason !== UNCONFIRMED.reason) return undefined;
-  return `${message}`.replace(HOW, '').replace(/^topic \S+: /, '');
+  return `${message}`.replace(HOW, '').replace(/^(topic|\w+ at) \S+: /, '');
 }

@@ -2,6 +2,7 @@ import type { ListedPartition } from '../client/admin/partitions.ts';
 import type { WaitingPartition } from '../client/api/admin-health.ts';
 import type { QueueDescription } from '../client/api/admin-queues.ts';
 import { readSetting, type Setting } from '../config/setting.ts';
+import { type Kept, keptBy } from '../log/retention-losses.ts';
 import { topicLogSettings as settings } from '../log/topic-config.ts';
 import { retentionCovering } from '../model/deduplication.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
@@ -20,17 +21,21 @@ export interface Impact {
   readonly text: string;
   /** Records that exist now will be deleted, or may be. */
   readonly deletes: boolean;
+  /** The cluster refuses the change until that is confirmed. */
+  readonly needsConfirmation?: true;
 }
+
+/** A loss that the cluster wants confirmed. */
+export const impactOfLoss = (text: string): Impact => ({
+  text,
+  deletes: true,
+  needsConfirmation: true,
+});
 
 /** One replica of a partition. */
 export interface LogSize {
   readonly records: number;
   readonly bytes: number;
-  /**
-   * The records before the first one that the new `retention.ms` keeps. Missing if they were not
-   * counted.
-   */
-  readonly expired?: number | undefined;
 }
 
 /** Settings by the keys of topics. */
@@ -40,26 +45,20 @@ export interface TopicChange {
   readonly name: string;
   readonly before: Settings;
   readonly after: Settings;
-  /** One for each partition; undefined if its leader has not answered. */
-  readonly logs: readonly (LogSize | undefined)[];
 }
 
-/** The settings that decide which records are kept, and how safely. */
+/** One for each partition; undefined if its leader has not answered. */
+type Logs = readonly (LogSize | undefined)[];
+
+/** The settings that decide how safely records are kept. The cluster itself guards retention. */
 export const WATCHED_KEYS: readonly string[] = [
   settings.cleanupPolicy,
-  settings.retentionMs,
-  settings.deduplicationWindowMs,
-  settings.retentionBytes,
-  settings.minCompactionLagMs,
   settings.deleteRetentionMs,
   settings.minInsyncReplicas,
   settings.durability,
   settings.uncleanLeaderElection,
-  settings.retentionIgnoredQueues,
   settings.maxMessageBytes,
 ].map(({ key }) => key);
-
-const NO_LIMIT = Number.POSITIVE_INFINITY;
 
 /**
  * What settings promise. A value that cannot be read counts as the default: the broker refuses it
@@ -69,17 +68,17 @@ export function promisesOf(texts: Settings): Promises {
   const read = <T>(setting: Setting<T>): T =>
     (texts.has(setting.key) ? readSetting(setting, texts.get(setting.key)!) : undefined) ??
     setting.default;
-  const policy = read(settings.cleanupPolicy);
-  const limit = (value: number): number =>
-    policy.includes('delete') && value >= 0 && value < Number.MAX_SAFE_INTEGER ? value : NO_LIMIT;
   return {
-    keptMs: limit(
-      retentionCovering(read(settings.deduplicationWindowMs), read(settings.retentionMs)),
-    ),
-    keptBytes: limit(read(settings.retentionBytes)),
-    ignoredQueues: read(settings.retentionIgnoredQueues),
-    isCompacted: policy.includes('compact'),
-    replacedMs: read(settings.minCompactionLagMs),
+    ...keptBy({
+      cleanupPolicy: read(settings.cleanupPolicy),
+      retentionMs: retentionCovering(
+        read(settings.deduplicationWindowMs),
+        read(settings.retentionMs),
+      ),
+      retentionBytes: read(settings.retentionBytes),
+      retentionIgnoredQueues: read(settings.retentionIgnoredQueues),
+      minCompactionLagMs: read(settings.minCompactionLagMs),
+    }),
     tombstonesMs: read(settings.deleteRetentionMs),
     batchBytes: read(settings.maxMessageBytes),
     minInSync: read(settings.minInsyncReplicas),
@@ -88,12 +87,7 @@ export function promisesOf(texts: Settings): Promises {
   };
 }
 
-export interface Promises {
-  readonly keptMs: number;
-  readonly keptBytes: number;
-  readonly ignoredQueues: readonly string[];
-  readonly isCompacted: boolean;
-  readonly replacedMs: number;
+export interface Promises extends Kept {
   readonly tombstonesMs: number;
   readonly batchBytes: number;
   readonly minInSync: number;
@@ -101,82 +95,28 @@ export interface Promises {
   readonly isUnclean: boolean;
 }
 
-interface Rule {
-  /** What gets worse, as the predicate of a sentence about topics. False if nothing does. */
-  worse(before: Promises, after: Promises): string | false;
-  /** How many records of a log it may delete. Undefined if that is not known. */
-  deleted?(log: LogSize, after: Promises): number | undefined;
-  readonly by?: string;
-}
+/** What gets worse, as the predicate of a sentence about topics. False if nothing does. */
+type Rule = (before: Promises, after: Promises) => string | false;
 
 const RULES: readonly Rule[] = [
-  {
-    worse({ ignoredQueues: was }, { ignoredQueues }) {
-      const added = ignoredQueues.filter((queue) => !was.includes(queue) && !was.includes('*'));
-      const whose = added.includes('*') ? 'any queue' : `queue ${added.join(', ')}`;
-      return added.length > 0 && `will let retention delete the unfinished jobs of ${whose}`;
-    },
-  },
-  {
-    worse: ({ keptMs: was }, { keptMs }) =>
-      keptMs < was &&
-      `will keep records for ${spanText(keptMs)} instead of ${was === NO_LIMIT ? 'for ever' : spanText(was)}`,
-    deleted: ({ expired }) => expired,
-    by: 'The next check of retention',
-  },
-  {
-    worse: ({ keptBytes: was }, { keptBytes }) =>
-      keptBytes < was &&
-      `will keep ${sizeText(keptBytes)} of each partition instead of ${was === NO_LIMIT ? 'any size' : sizeText(was)}`,
-    deleted: ({ records, bytes }, { keptBytes }) =>
-      bytes <= keptBytes ? 0 : Math.ceil(records * (1 - keptBytes / bytes)),
-    by: 'The next check of retention',
-  },
-  {
-    worse: (before, after) =>
-      after.isCompacted &&
-      !before.isCompacted &&
-      'will keep only the newest record of each key, and refuse records without a key',
-    deleted: ({ records }) => records,
-    by: 'Compaction',
-  },
-  {
-    worse: (before, after) =>
-      before.isCompacted &&
-      after.isCompacted &&
-      after.replacedMs < before.replacedMs &&
-      `will keep replaced records for ${spanText(after.replacedMs)} instead of ${spanText(before.replacedMs)}`,
-    deleted: ({ records }) => records,
-    by: 'Compaction',
-  },
-  {
-    worse: (before, after) =>
-      before.isCompacted &&
-      after.tombstonesMs < before.tombstonesMs &&
-      `will keep tombstones for ${spanText(after.tombstonesMs)} instead of ${spanText(before.tombstonesMs)}. A reader that is further behind misses deletions`,
-  },
-  {
-    worse: ({ batchBytes: was }, { batchBytes }) =>
-      batchBytes < was &&
-      `will refuse batches over ${sizeText(batchBytes)} instead of ${sizeText(was)}. Programs that still send larger ones fail`,
-  },
-  {
-    worse: ({ minInSync: was }, { minInSync }) =>
-      minInSync < was &&
-      `will acknowledge records that have only ${copies(minInSync)}, instead of at least ${was}`,
-  },
-  {
-    worse: (before, after) =>
-      before.isDurable &&
-      !after.isDurable &&
-      'will acknowledge records before they are on disk. A power cut may then lose them',
-  },
-  {
-    worse: (before, after) =>
-      after.isUnclean &&
-      !before.isUnclean &&
-      `will let a replica lead that is behind. ${UNCLEAN_LOSS}`,
-  },
+  (before, after) =>
+    before.isCompacted &&
+    after.tombstonesMs < before.tombstonesMs &&
+    `will keep tombstones for ${spanText(after.tombstonesMs)} instead of ${spanText(before.tombstonesMs)}. A reader that is further behind misses deletions`,
+  ({ batchBytes: was }, { batchBytes }) =>
+    batchBytes < was &&
+    `will refuse batches over ${sizeText(batchBytes)} instead of ${sizeText(was)}. Programs that still send larger ones fail`,
+  ({ minInSync: was }, { minInSync }) =>
+    minInSync < was &&
+    `will acknowledge records that have only ${copies(minInSync)}, instead of at least ${was}`,
+  (before, after) =>
+    before.isDurable &&
+    !after.isDurable &&
+    'will acknowledge records before they are on disk. A power cut may then lose them',
+  (before, after) =>
+    after.isUnclean &&
+    !before.isUnclean &&
+    `will let a replica lead that is behind. ${UNCLEAN_LOSS}`,
 ];
 
 /** Topics that suffer the same are named together. */
@@ -186,43 +126,22 @@ export function impactsOfSettings(changes: readonly TopicChange[]): Impact[] {
     before: promisesOf(each.before),
     after: promisesOf(each.after),
   }));
-  return RULES.flatMap(({ worse, deleted, by }) =>
+  return RULES.flatMap((worse) =>
     [...Map.groupBy(topics, ({ before, after }) => worse(before, after))].flatMap(
-      ([what, alike]) => {
-        if (what === false) return [];
-        const text = `${nameList(alike.map(({ name }) => name))} ${what}`;
-        const logs = alike.flatMap(({ logs }) => logs);
-        if (deleted === undefined || logs.length === 0) return { text, deletes: false };
-        const loss = lossOf(logs, (log) => deleted(log, alike[0]!.after), by!);
-        return { ...loss, text: `${text}. ${loss.text}` };
-      },
+      ([what, alike]) =>
+        what ? { text: `${nameList(alike.map(({ name }) => name))} ${what}`, deletes: false } : [],
     ),
   );
 }
 
-/**
- * Retention deletes whole segments, and compaction only what is replaced. So the count is an upper
- * bound.
- */
-function lossOf(
-  logs: readonly (LogSize | undefined)[],
-  deleted: (log: LogSize) => number | undefined,
-  by: string,
-): Impact {
-  let [all, records, bytes, unknown] = [0, 0, 0, 0];
-  for (const log of logs) {
-    const count = log && deleted(log);
-    if (count === undefined) {
-      unknown++;
-      continue;
-    }
-    all += log!.records;
-    records += count;
-    bytes += count === 0 ? 0 : (log!.bytes * count) / log!.records;
-  }
-  if (unknown === logs.length)
+/** What deleting these logs loses. Offsets may have gaps, so the count is an upper bound. */
+function lossOf(logs: Logs, by: string): Impact {
+  const measured = logs.filter((log) => log !== undefined);
+  if (measured.length === 0)
     return { text: `${by} may delete records for good; they could not be counted`, deletes: true };
-  const of = counted(all, 'record');
+  const [records, bytes] = [sumOf(measured, 'records'), sumOf(measured, 'bytes')];
+  const unknown = logs.length - measured.length;
+  const of = counted(records, 'record');
   const known =
     records === 0
       ? `${by} deletes none of the present ${of}`
@@ -233,6 +152,9 @@ function lossOf(
       : `. That leaves out ${counted(unknown, 'partition')} that could not be counted`;
   return { text: known + rest, deletes: records + unknown > 0 };
 }
+
+const sumOf = (logs: readonly LogSize[], name: keyof LogSize): number =>
+  logs.reduce((total, log) => total + log[name], 0);
 
 export interface Move extends TopicPartition {
   /** The rack of each replica; empty for a broker without one. */
@@ -246,13 +168,11 @@ export function impactsOfMoves(moves: readonly Move[]): Impact[] {
   return [...Map.groupBy(moves, weakeningOf)].flatMap(([what, alike]) => {
     if (what === false) return [];
     const logs = alike.flatMap(({ log }) => log ?? []);
-    const sum = (name: 'records' | 'bytes'): number =>
-      logs.reduce((total, log) => total + log[name], 0);
     const least = logs.length < alike.length ? 'at least ' : '';
     const held =
       logs.length === 0
         ? ''
-        : ` (${least}${counted(sum('records'), 'record')}, ${sizeText(sum('bytes'))})`;
+        : ` (${least}${counted(sumOf(logs, 'records'), 'record')}, ${sizeText(sumOf(logs, 'bytes'))})`;
     return { text: `${nameList(alike.map(partitionName))}${held} ${what}`, deletes: false };
   });
 }
@@ -275,22 +195,17 @@ export function weakeningOf({ before, after }: Pick<Move, 'before' | 'after'>): 
 }
 
 /**
- * @param logs as in `TopicChange`, for all these topics
+ * @param logs of all these topics
  * @param reason why a deletion is a purge, although nobody has asked for one
  */
-export function impactsOfPurge(
-  names: readonly string[],
-  logs: TopicChange['logs'],
-  reason?: string,
-): Impact[] {
+export function impactsOfPurge(names: readonly string[], logs: Logs, reason?: string): Impact[] {
   if (names.length === 0) return [];
-  const loss = lossOf(logs, ({ records }) => records, reason ? 'This' : 'The purge');
+  const loss = lossOf(logs, reason ? 'This' : 'The purge');
   const why = reason ? `, as ${reason}` : '';
   return [{ ...loss, text: `nobody can undelete ${nameList(names)}${why}. ${loss.text}` }];
 }
 
-/** @param logs as in `TopicChange` */
-export function impactsOfDeletingStore(name: string, logs: TopicChange['logs']): Impact[] {
+export function impactsOfDeletingStore(name: string, logs: Logs): Impact[] {
   const count = logs.reduce((sum, log) => sum + (log?.records ?? 0), 0);
   const isCounted = !logs.includes(undefined);
   if (count === 0 && isCounted) return [];
@@ -319,17 +234,6 @@ function impactsOfDroppingJobs(queue: QueueDescription): Impact[] {
   const text = `queue ${queue.name} ${jobs}. Nobody can undelete a queue: it forgets which jobs are finished, and loses its redriven jobs for good`;
   return [{ text, deletes: true }];
 }
-
-/** A change of `access.mode`. */
-export const impactsOfMode = (before: string | undefined, after: string | undefined): Impact[] =>
-  before === 'enforce' && after !== 'enforce'
-    ? [
-        {
-          text: 'rights will no longer be enforced. Every client can then read, change and delete everything',
-          deletes: false,
-        },
-      ]
-    : [];
 
 /** Whether a change lets a partition go on without its replica on that node. */
 export type GivesUp = (partition: TopicPartition, nodeId: number) => boolean;

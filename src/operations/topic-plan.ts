@@ -7,7 +7,7 @@ import { DEDUPLICATION_WINDOW } from '../model/deduplication.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import { type Asking, moveImpacts, tierImpacts, topicSettingImpacts } from './assess-impact.ts';
 import { impactsOfCompression } from './compression-impact.ts';
-import type { Impact } from './impact.ts';
+import { type Impact, impactOfLoss } from './impact.ts';
 
 type Settings = Readonly<Record<string, string>>;
 
@@ -38,9 +38,8 @@ export interface TopicOutcome {
 export interface TopicPlan {
   /** What the steps would make. */
   readonly preview: TopicOutcome;
+  /** `run` confirms those that need it. */
   readonly impacts: readonly Impact[];
-  /** Those of the impacts for which the cluster demands a confirmation. `run` gives it. */
-  readonly losses: readonly Impact[];
   /** `advice` is what only a topic that exists can tell, and nobody needs to confirm. */
   run(): Promise<TopicOutcome & { readonly advice: readonly Impact[] }>;
 }
@@ -72,7 +71,7 @@ export async function planTopicSteps(
     const outcome = await send(step, true).catch((error: unknown) => {
       const text = lossIn(error);
       if (text === undefined) throw error;
-      losses.set(step, { text, deletes: true });
+      losses.set(step, impactOfLoss(text));
       return send(step, true);
     });
     Object.assign(preview, outcome);
@@ -82,7 +81,6 @@ export async function planTopicSteps(
   return {
     preview,
     impacts,
-    losses: [...losses.values()],
     async run() {
       const outcome = {};
       for (const step of steps) Object.assign(outcome, await send(step, false));
@@ -134,7 +132,7 @@ export async function sendTopicStep(
       return { created: await admin.createTopic(spec, { ...call, force }) };
     }
     case 'configure-topic':
-      await admin.alterConfigs([{ name, set: step.set, unset: step.unset }], call);
+      await admin.alterConfigs([{ name, set: step.set, unset: step.unset }], { ...call, force });
       return {};
     case 'add-partitions': {
       const [grown] = await admin.createPartitions([{ name, totalCount: step.to }], {

@@ -688,8 +688,8 @@ test('a right copy passes although both sides drop a tombstone during a round', 
   const run = world.start('t --finish --yes');
   const release = await held;
   const set = [{ name: 't', set: { 'min.compaction.lag.ms': '0' } }];
-  await world.kafka.admin().alterConfigs(set);
-  await world.client.admin().alterConfigs(set);
+  await world.kafka.admin().alterConfigs(set, { force: true });
+  await world.client.admin().alterConfigs(set, { force: true });
   for (let n = 0; n < 40; n++) {
     await world.send(`f${n}=1`);
     await sleep(150);

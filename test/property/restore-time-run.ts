@@ -156,7 +156,9 @@ export class RestoreTimeRun {
   async #switchCompaction(): Promise<void> {
     this.#isCompacted = !this.#isCompacted;
     const set = { 'cleanup.policy': this.#isCompacted ? 'compact,delete' : 'delete' };
-    await this.world.run(outcomesOf(this.world.admin.alterConfigs([{ name: 't', set }])));
+    await this.world.run(
+      outcomesOf(this.world.admin.alterConfigs([{ name: 't', set }], { force: true })),
+    );
     this.steps.push(`compaction ${this.#isCompacted ? 'on' : 'off'}`);
   }
 

@@ -152,7 +152,7 @@ export class StandbyRun {
       grow: () => cluster.growTopic(name, partitions.length + 1),
       configure: () => {
         const change = random.pick([{ set: { 'retention.ms': -1 } }, { unset: ['retention.ms'] }]);
-        return run(outcomesOf(admin.alterConfigs([{ name, ...change }])));
+        return run(outcomesOf(admin.alterConfigs([{ name, ...change }], { force: true })));
       },
       'delete records': () =>
         cluster.deleteRecords(

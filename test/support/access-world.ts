@@ -35,6 +35,7 @@ export function accessOf(world: BrokerWorld) {
         world.useCases.alterBrokerConfigs(
           [{ name: '', set: { 'access.mode': mode }, unset: [] }],
           false,
+          true,
         ),
       ),
     /** The use cases of a user who has logged in. */

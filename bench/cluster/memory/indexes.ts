@@ -53,7 +53,7 @@ export const segmentIndexes: StateLoad = async (scene) => {
 };
 
 async function configure({ client }: Scene, set: Record<string, string>): Promise<void> {
-  const [result] = await client.admin().alterConfigs([{ name: TOPIC, set }]);
+  const [result] = await client.admin().alterConfigs([{ name: TOPIC, set }], { force: true });
   if (result?.error) throw result.error;
 }
 

@@ -11,14 +11,18 @@ import type { TopicPlan } from './plan-topics.ts';
 /** Asks the cluster whether it would take each step, so that a refusal comes before any change. */
 export async function validate(cluster: Cluster, plan: Plan): Promise<void> {
   const admin = cluster.client.admin();
-  const call = { validateOnly: true, ...(cluster.signal && { signal: cluster.signal }) };
+  const call = {
+    validateOnly: true,
+    force: true,
+    ...(cluster.signal && { signal: cluster.signal }),
+  };
   await forEachLimited(plan.topics, 4 * AT_A_TIME, async (topic) => {
     const { name, partitions, replicationFactor, configs, changedConfigs } = topic;
     const spec = { name, partitionCount: partitions.length, replicationFactor, configs };
     if (changedConfigs?.length === 0) return;
     const [outcome] =
       changedConfigs === undefined
-        ? await outcomesOf(admin.createTopics([spec], { ...call, force: true }))
+        ? await outcomesOf(admin.createTopics([spec], call))
         : await outcomesOf(admin.alterConfigs([changesOf(topic)], call));
     if (outcome!.error !== undefined) unlessDenied(outcome!.error);
   });

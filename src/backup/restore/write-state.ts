@@ -100,7 +100,7 @@ async function prepareCluster(
   restoreEpoch: number,
 ): Promise<void> {
   await addMetadata(cluster, access.records, restoreEpoch);
-  const request = { set: settings, unset: [], validateOnly: false, restoreEpoch };
+  const request = { set: settings, unset: [], validateOnly: false, restoreEpoch, force: true };
   if (Object.keys(settings).length > 0)
     await cluster.callAny(adminMethods.alterBrokerConfigs, request).catch(explainMode);
   const others = metadata.filter(({ type }) => type === 'quota' || type === 'group-config');
@@ -149,7 +149,7 @@ async function beginTopic(
   }
   // A promotion has changed the settings through the standby.
   if (plan.changedConfigs?.length && activeStandby(image) === undefined) {
-    const request = { topics: [changesOf(plan)], validateOnly: false, restoreEpoch };
+    const request = { topics: [changesOf(plan)], validateOnly: false, restoreEpoch, force: true };
     const { error } = (await cluster.callAny(adminMethods.alterConfigs, request)).topics[0]!;
     if (error !== undefined) throw errorOfMessage(error, `topic ${topic.name}`);
   }

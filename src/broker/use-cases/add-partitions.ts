@@ -12,7 +12,7 @@ import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
 import { counted } from '../../model/quantities.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import { logConfigOf } from '../../replication/dynamic-settings.ts';
-import { findStarts } from '../share/queue-leaders.ts';
+import { hasRecords } from './kept-records.ts';
 import { describeJobs, type JobCount } from './remaining-jobs.ts';
 import { onGroup } from './rights.ts';
 import { allowedItems, type Context } from './use-case.ts';
@@ -94,19 +94,12 @@ async function brokenCompaction(
   context: Context,
   { name, configs }: TopicImage,
 ): Promise<string[]> {
-  const {
-    metadata: { image },
-    topicDefaults,
-    queues,
-  } = context;
-  const { cleanupPolicy } = logConfigOf(image, configs, topicDefaults).config;
+  const { metadata, topicDefaults } = context;
+  const { cleanupPolicy } = logConfigOf(metadata.image, configs, topicDefaults).config;
   if (!cleanupPolicy.includes('compact')) return [];
-  const [starts, ends] = await Promise.all(
-    [0, -1].map((timestampMs) => findStarts(image, name, timestampMs, queues)),
-  );
-  if (starts === undefined || ends === undefined) throw unknown(`${name} has records`);
-  const endOf = new Map(ends.map(({ partition, offset }) => [partition, offset]));
-  return starts.some(({ partition, offset }) => offset < endOf.get(partition)!)
+  const has = await hasRecords(context, name);
+  if (has === undefined) throw unknown(`${name} has records`);
+  return has
     ? ['their old values would outlast compaction and tombstones; copy it to a new topic instead']
     : [];
 }

@@ -44,7 +44,7 @@ export function addAcl(program: Command, context: CommandContext): void {
       .option('--consumer <TOPIC>', 'to read and describe it', addItem)
       .option('--group <GROUP>', 'to be a member of this group, or a worker of this queue', addItem)
       .option('--transactional-id <ID>', 'to write with it', addItem)
-      .option('--yes', 'do not wait after a warning')
+      .option('--yes', 'do not ask after a warning')
       .option('--admin', 'to do everything')
       .option('--operation <OPERATION>', 'such as Read or Alter, in place of a role', addItem)
       .option('--topic <TOPIC>', 'what the operation is on', addItem)

@@ -91,7 +91,7 @@ export function addBroker(program: Command, context: CommandContext): void {
     .argument('<NODE-ID...>', 'numbers of the nodes', nodeIds)
     .option('--no-wait', 'end when the moves have begun')
     .option('--dry-run', 'only show what would move')
-    .option('--yes', 'do not wait after a warning');
+    .option('--yes', 'do not ask after a warning');
   addAdminOptions(drain).action((drainedIds, options) =>
     withAdmin(context, options, async (admin, { signal }) => {
       const { wait, dryRun = false } = options;
@@ -151,7 +151,7 @@ export function addBroker(program: Command, context: CommandContext): void {
     .command('replace')
     .description('let a node begin again whose data directory is lost')
     .argument('<NODE-ID>', 'number of the node', wholeNumber(0))
-    .option('--yes', 'do not wait after a warning')
+    .option('--yes', 'do not ask after a warning')
     .addHelpText('after', REPLACE_HELP);
   addAdminOptions(replace).action((nodeId, options) =>
     withAdmin(context, options, async (admin, call) => {

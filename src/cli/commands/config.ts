@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { documentSettings } from '../../config/document-settings.ts';
-import { brokerSettingImpacts } from '../../operations/assess-impact.ts';
+import { planBrokerSettings } from '../../operations/broker-plan.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { addKeyValue, type KeyValues, wholeNumber } from '../arguments/option-values.ts';
 import { withClient } from '../cluster/connection.ts';
@@ -59,17 +59,17 @@ function addChange<Given>(
   const change = command
     .option('--node <N>', 'only for this broker', wholeNumber(0, 2 ** 31 - 1))
     .option('--dry-run', 'only check it, and say what it would delete or weaken')
-    .option('--yes', 'do not wait after a warning');
+    .option('--yes', 'confirm a loss, and do not ask after a warning');
   addAdminOptions(change).action((given, options) =>
-    withAdmin(context, options, async (admin, { signal }) => {
+    withAdmin(context, options, async (admin) => {
       const { node: nodeId, dryRun } = options;
       const changes = changesOf(given);
-      const alter = (validateOnly: boolean) =>
-        admin.alterBrokerConfigs({ nodeId, ...changes }, { signal, validateOnly });
-      await alter(true);
-      const impacts = await brokerSettingImpacts(askingOf(admin, context), { nodeId, ...changes });
+      const { impacts, run } = await planBrokerSettings(askingOf(admin, context), {
+        nodeId,
+        ...changes,
+      });
       const warned = await warnOfImpact(impacts, options, context);
-      if (!dryRun) await alter(false);
+      if (!dryRun) await run();
       const whose = nodeId === undefined ? 'all brokers' : `broker ${nodeId}`;
       return {
         json: { nodeId, ...changes, ...warned },

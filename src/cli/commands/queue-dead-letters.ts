@@ -84,7 +84,7 @@ export function addDeadLetters(noun: Command, context: CommandContext): void {
     .argument('<NAME>')
     .option('--all', 'all that the queue has now')
     .addOption(idOption().conflicts('all'))
-    .option('--yes', 'do not wait after a warning');
+    .option('--yes', 'do not ask after a warning');
   addAdminOptions(discard).action(async (name, options) => {
     const { all, id: ids } = options;
     if (!all && !ids) throw new CommandError(ExitCode.usage, 'give --id or --all');

@@ -88,7 +88,7 @@ export function addJobs(noun: Command, context: CommandContext): void {
     .description('finish jobs without running them, and without a dead letter')
     .argument('<NAME>')
     .requiredOption('--id <ID>', ID_HELP, addItem)
-    .option('--yes', 'do not wait after a warning')
+    .option('--yes', 'do not ask after a warning')
     .addHelpText('after', `${SKIP_HELP}\n"varve queue reset NAME --to latest" gives up all jobs.`);
   addAdminOptions(drop).action((name, options) =>
     withClient(context, options, async (client) => {

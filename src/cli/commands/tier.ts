@@ -109,7 +109,7 @@ export function addTier(program: Command, context: CommandContext): void {
     .command('adopt')
     .description('make a recovered or moved cluster the owner of the bucket')
     .option('--force', 'also if its owner seems to be running, or this cluster has never used it')
-    .option('--yes', 'do not wait after the warning');
+    .option('--yes', 'do not ask after the warning');
   addAdminOptions(adopt).action((options) =>
     withAdmin(context, options, async (admin) => {
       const warned = await warnOfImpact([ADOPTION], options, context);

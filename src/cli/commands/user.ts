@@ -41,7 +41,7 @@ export function addUser(program: Command, context: CommandContext): void {
     .command('delete')
     .description('delete a user and its grants, and close its connections')
     .argument('<NAME>')
-    .option('--yes', 'also if you are logged in as this user; do not wait after a warning');
+    .option('--yes', 'also if you are logged in as this user; do not ask after a warning');
   addAdminOptions(remove).action((name, options) =>
     withAdmin(context, options, async (admin, call) => {
       // Whoever deletes another user can still manage users, so only this can lock everybody out.

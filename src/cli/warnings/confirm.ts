@@ -3,7 +3,11 @@ import { lossIn } from '../../model/confirmation.ts';
 import { printable } from '../../model/printable.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import type { ImpactOptions } from './warn-of-impact.ts';
+
+export interface ImpactOptions {
+  readonly yes?: boolean | undefined;
+  readonly dryRun?: boolean | undefined;
+}
 
 const isInteractive = ({ input, errors }: CommandContext): boolean =>
   errors.isTerminal && (input as { isTTY?: boolean }).isTTY === true;
@@ -18,8 +22,16 @@ export async function confirm({ yes }: ImpactOptions, context: CommandContext): 
   throw new CommandError(ExitCode.refused, 'nothing was changed; add --yes to do it anyway');
 }
 
+/** Like `confirm`, but a script goes on. */
+export async function askAtTerminal(
+  options: ImpactOptions,
+  context: CommandContext,
+): Promise<void> {
+  if (isInteractive(context)) await confirm(options, context);
+}
+
 async function agrees({ input, errors, signal }: CommandContext): Promise<boolean> {
-  errors.tell('do it anyway? [y/N] ');
+  errors.tell('go on? [y/N] ');
   // A terminal hands over one line at a time.
   const reading = input[Symbol.asyncIterator]().next();
   const { value = '' } = await orAbort(reading, signal).finally(() => input.destroy());

@@ -1,18 +1,11 @@
 import type { RevokeOptions } from '../../client/api/admin-access.ts';
 import type { Admin } from '../../client/main.ts';
 import { endOfHoldText } from '../../client/warnings.ts';
-import { delay } from '../../env/abortable.ts';
 import { printable } from '../../model/printable.ts';
 import type { Asking } from '../../operations/assess-impact.ts';
 import type { Impact } from '../../operations/impact.ts';
 import type { CommandContext } from '../command-context.ts';
-
-const PAUSE_MS = 5_000;
-
-export interface ImpactOptions {
-  readonly yes?: boolean | undefined;
-  readonly dryRun?: boolean | undefined;
-}
+import { askAtTerminal, confirm, type ImpactOptions } from './confirm.ts';
 
 export const askingOf = (admin: Admin, { env, signal }: CommandContext): Asking => ({
   admin,
@@ -21,8 +14,7 @@ export const askingOf = (admin: Admin, { env, signal }: CommandContext): Asking 
 });
 
 /**
- * Prints the warnings, and gives a person the time to press Ctrl-C. It never reads a response, so
- * scripts keep working.
+ * Prints the warnings. A terminal then asks. A script goes on, unless a loss needs `--yes`.
  *
  * @returns the field that the command adds to its JSON
  */
@@ -34,7 +26,8 @@ export async function warnOfImpact(
   if (impacts.length === 0) return {};
   const warnings = impacts.map(({ text }) => text);
   for (const text of warnings) context.errors.tell(`warning: ${printable(text)}\n`);
-  await pauseForCtrlC(options, context);
+  const isLoss = impacts.some(({ needsConfirmation }) => needsConfirmation);
+  if (!options.dryRun) await (isLoss ? confirm : askAtTerminal)(options, context);
   return { warnings };
 }
 
@@ -48,12 +41,3 @@ export const revokeOptions = (options: ImpactOptions, context: CommandContext): 
       context,
     ),
 });
-
-export async function pauseForCtrlC(
-  { yes, dryRun }: ImpactOptions,
-  { errors, env, signal }: CommandContext,
-): Promise<void> {
-  if (!errors.isTerminal || yes || dryRun) return;
-  errors.tell(`going on in ${PAUSE_MS / 1000} s; Ctrl-C stops it, and --yes skips this wait\n`);
-  await delay(PAUSE_MS, env.timers, signal);
-}

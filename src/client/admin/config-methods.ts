@@ -1,7 +1,7 @@
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { ConfigEntry as ConfigEntryMessage } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ConfigEntry, ConfigMethods } from '../api/admin-configs.ts';
-import { onlyKnown, topicName } from '../options.ts';
+import { forceOf, onlyKnown, topicName } from '../options.ts';
 import { type AdminCalls, asText, checkedNodeId, topicOutcome } from './admin-calls.ts';
 
 export function configMethods(calls: AdminCalls): ConfigMethods {
@@ -22,7 +22,7 @@ export function configMethods(calls: AdminCalls): ConfigMethods {
     },
 
     async alterBrokerConfigs(changes, options = {}) {
-      calls.check('alterBrokerConfigs', options, 'validateOnly');
+      calls.check('alterBrokerConfigs', options, 'validateOnly', 'force');
       onlyKnown('a change of settings', changes, { nodeId: true, set: true, unset: true });
       const { nodeId, set = {}, unset = [] } = changes;
       const request = {
@@ -30,12 +30,13 @@ export function configMethods(calls: AdminCalls): ConfigMethods {
         set: asText(set),
         unset,
         validateOnly: options.validateOnly ?? false,
+        force: forceOf(options),
       };
       await calls.call(adminMethods.alterBrokerConfigs, request, options);
     },
 
     async alterConfigs(topics, options = {}) {
-      calls.check('alterConfigs', options, 'validateOnly');
+      calls.check('alterConfigs', options, 'validateOnly', 'force');
       for (const changes of topics)
         onlyKnown('a change of settings', changes, {
           name: true,
@@ -45,6 +46,7 @@ export function configMethods(calls: AdminCalls): ConfigMethods {
       const request = {
         topics: topics.map(({ name, set = {}, unset = [] }) => ({ name, set: asText(set), unset })),
         validateOnly: options.validateOnly ?? false,
+        force: forceOf(options),
       };
       const response = await calls.call(adminMethods.alterConfigs, request, options);
       return response.topics.map(topicOutcome);

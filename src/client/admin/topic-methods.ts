@@ -209,10 +209,16 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
     },
 
     async undeleteTopic(name, options = {}) {
-      calls.check('undeleteTopic', options, 'topicId', 'newName', 'configs');
+      calls.check('undeleteTopic', options, 'topicId', 'newName', 'configs', 'force');
       const newName = options.newName === undefined ? '' : topicName(options.newName);
       const configs = asText(options.configs ?? {});
-      const request = { name: topicName(name), topicId: chosenId(options), newName, configs };
+      const request = {
+        name: topicName(name),
+        topicId: chosenId(options),
+        newName,
+        configs,
+        force: forceOf(options),
+      };
       const { timeoutMs = calls.timeoutMs, signal } = options;
       // The controller answers, so no broker's metadata can be behind.
       const final = 'UNKNOWN_TOPIC_OR_PARTITION';

@@ -1,4 +1,4 @@
-import type { CallOptions, Outcome, ValidateOption } from './calls.ts';
+import type { CallOptions, ForceOption, Outcome, ValidateOption } from './calls.ts';
 
 /** One setting of a topic or a broker. */
 export interface ConfigEntry {
@@ -57,16 +57,20 @@ export interface ConfigMethods {
 
   /**
    * Changes settings of all brokers, or of one, while they run. The cluster keeps the values, and
-   * they override those that the brokers are started with.
+   * they override those that the brokers are started with. A default that keeps fewer records of
+   * a topic that has some needs `force`, and so does the end of `access.mode=enforce`.
    */
   alterBrokerConfigs(
     changes: Omit<ConfigChanges, 'name'> & { readonly nodeId?: number | undefined },
-    options?: CallOptions & ValidateOption,
+    options?: CallOptions & ValidateOption & ForceOption,
   ): Promise<void>;
 
-  /** Changes the settings that are named and leaves the others alone. */
+  /**
+   * Changes the settings that are named and leaves the others alone. If a topic has records, a
+   * change that keeps fewer of them needs `force`, and `deletion.protection` forbids it.
+   */
   alterConfigs(
     topics: readonly ConfigChanges[],
-    options?: CallOptions & ValidateOption,
+    options?: CallOptions & ValidateOption & ForceOption,
   ): Promise<Outcome<{ readonly name: string }>[]>;
 }

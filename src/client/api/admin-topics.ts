@@ -229,11 +229,12 @@ export interface TopicMethods {
    * Brings a deleted topic back with its id, records and settings, and the offsets of its groups.
    * Of several deleted topics of this name it takes the last, or that of `topicId`. Retention goes
    * on at once, and deletes the records that have expired meanwhile. `configs` changes settings
-   * before that. `newName` gives it another name.
+   * before that, and needs `force` if it keeps fewer records. `newName` gives it another name.
    */
   undeleteTopic(
     name: string,
-    options?: CallOptions & { readonly topicId?: string; readonly newName?: string } & Pick<
+    options?: CallOptions &
+      ForceOption & { readonly topicId?: string; readonly newName?: string } & Pick<
         TopicSpec,
         'configs'
       >,

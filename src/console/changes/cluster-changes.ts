@@ -3,12 +3,10 @@ import type { Admin } from '../../client/api/admin.ts';
 import type { ReassignmentRequest } from '../../client/api/admin-replicas.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
-import {
-  brokerSettingImpacts,
-  drainImpacts,
-  replacementImpacts,
-} from '../../operations/assess-impact.ts';
+import { drainImpacts, replacementImpacts } from '../../operations/assess-impact.ts';
+import { planBrokerSettings } from '../../operations/broker-plan.ts';
 import type { Impact } from '../../operations/impact.ts';
+import { withUnit } from '../../operations/setting-text.ts';
 import type { TopicOutcome } from '../../operations/topic-plan.ts';
 import type { ClusterChange } from '../api.ts';
 import { list, nodeId, partition, text, topic } from '../inputs.ts';
@@ -60,14 +58,16 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
         nodeId,
         ...(value === undefined ? { unset: [name] } : { set: { [name]: value } }),
       };
-      await admin.alterBrokerConfigs(wanted, DRY_RUN);
+      const { impacts, run } = await planBrokerSettings(asking, wanted, admin);
       const what = `${name} for ${nodeId === undefined ? 'all brokers' : `broker ${nodeId}`}`;
       const summary =
-        value === undefined ? `Removes the override of ${what}.` : `Sets ${what} to ${value}.`;
+        value === undefined
+          ? `Removes the override of ${what}.`
+          : `Sets ${what} to ${withUnit(name, value)}.`;
       return {
         summary,
-        ...warningsOf(await brokerSettingImpacts(asking, wanted), 'all topics'),
-        apply: () => admin.alterBrokerConfigs(wanted).then(() => `Changed ${what}.`),
+        ...warningsOf(impacts, 'all topics'),
+        apply: () => run().then(() => `Changed ${what}.`),
       };
     },
   ),

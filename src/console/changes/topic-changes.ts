@@ -10,6 +10,7 @@ import {
   protectedOf,
   whyNoneIsKept,
 } from '../../operations/assess-impact.ts';
+import { withUnit } from '../../operations/setting-text.ts';
 import { planTopicSteps, type TopicPlan, type TopicStep } from '../../operations/topic-plan.ts';
 import type { TopicChange } from '../api.ts';
 import { list, partition, partitionsOf, text, topic, whole } from '../inputs.ts';
@@ -65,7 +66,10 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
       const made = preview.created!;
       return {
         summary: `Creates ${topic} with ${counted(made.partitionCount, 'partition')} and ${counted(made.replicationFactor, 'replica')} of each.`,
-        table: [['Setting', 'Value'], ...Object.entries(set)],
+        table: [
+          ['Setting', 'Value'],
+          ...Object.entries(set).map(([name, value]) => [name, withUnit(name, value)]),
+        ],
         ...warningsOf(impacts, topic),
         async apply() {
           const { advice } = await run();
@@ -178,7 +182,7 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
         ...warningsOf(impacts, topic),
         table: [
           ['Now', 'After'],
-          [before, value ?? 'the default'],
+          [withUnit(name, before), withUnit(name, value ?? 'the default')],
         ],
         apply: () => run().then(() => `Changed ${name} of ${topic}.`),
       };

@@ -171,7 +171,7 @@ export const consoleSuite: Suite<Scenes> = {
         await fill(page, 'retention.ms', '7');
         await click(page, 'Review');
         await see(page, 'for 7 milliseconds instead of for ever');
-        await see(page, 'deletes up to 3,000 of 3,000 records');
+        await see(page, 'can delete existing records for good');
         assert.ok(await page.getByRole('button', { name: 'Confirm' }).isDisabled());
       },
     ),
@@ -262,6 +262,7 @@ export const consoleSuite: Suite<Scenes> = {
       await choose(page, 'retention.bytes', 'Change setting');
       await fill(page, 'retention.bytes', '123456789');
       await click(page, 'Review');
+      await fill(page, 'Type drafts to confirm', 'drafts');
       await confirm(page, 'Changed retention.bytes');
       await see(row(page, '123456789'), /^topic$/);
       await page.getByRole('link', { name: 'Partitions' }).click();

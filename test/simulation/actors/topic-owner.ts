@@ -56,7 +56,9 @@ export class TopicOwner {
   async setConfig(key: string, value: string): Promise<void> {
     const change = { name: this.topic.name, set: { [key]: value } };
     await this.#change([], async (options) => {
-      const [outcome] = await this.#client.admin().alterConfigs([change], options);
+      const [outcome] = await this.#client
+        .admin()
+        .alterConfigs([change], { ...options, force: true });
       if (outcome!.error !== undefined) throw outcome!.error;
     });
     const configs = new Map(this.#facts!.configs).set(key, value);

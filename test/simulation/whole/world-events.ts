@@ -111,7 +111,7 @@ export async function fillDisks(company: Company): Promise<void> {
     await Promise.all(allPrograms(company, false).map((one) => runProgram(company, one)));
     const change = { name: REMINDERS, set: { 'retention.bytes': random.between(1e6, 1e7) } };
     await company.change('operator', (client) =>
-      client.admin().alterConfigs([change]).then(allDone),
+      client.admin().alterConfigs([change], { force: true }).then(allDone),
     );
     // The brokers may have done so already.
     for (const topic of model.deleted) await purge(company, topic);

@@ -425,7 +425,7 @@ test('`Consume` fails when retention has passed its group, unless it may skip', 
   const { ask, drain, run, pass, admin } = await gatewayWorld(1, { settings });
   await ask('send', { records: keyed(numbers(3)) });
   await run(admin.resetGroupOffsets('g', [{ topic: 't', to: { offset: 1 } }]));
-  await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': '10000' } }]));
+  await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': '10000' } }], { force: true }));
   await pass(60_000);
   await ask('send', { records: keyed(['new']) });
   await expect(drain('consume')).rejects.toThrow('varve group reset g --topic t:0');

@@ -134,7 +134,7 @@ test('a stream that has ended watches nothing any more', async () => {
 test("a stream in a node's first milliseconds meets the mode that was set while the node was down", async () => {
   const { cluster, admin, run, env } = await securedWorld({ nodes: 2 });
   const { servers } = cluster;
-  await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'off' } }));
+  await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'off' } }, { force: true }));
   await servers.pass(1000);
   await servers.stop(2);
   await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'enforce' } }));

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
 import { topicByName } from '../../../src/metadata/image.ts';
+import { item } from '../broker/broker-world.ts';
+import { makeBatch } from '../log/log-world.ts';
 import { ConnectionWorld } from './connection-world.ts';
 
 const open = () =>
@@ -102,5 +104,17 @@ test('who may write to a store is shown as read-only, so that no mirror copies i
   });
   expect(results[0].configs.filter(({ readOnly }) => readOnly)).toMatchObject([
     { name: 'allowed.writes', value: 'appends' },
+  ]);
+});
+
+test('an explicit short retention takes effect, except on a protected topic with records', async () => {
+  const world = await open();
+  await world.world.produce([item('a', 0, makeBatch()), item('b', 0, makeBatch())]);
+  const alter = async (...resources: object[]) =>
+    (await world.ask('AlterConfigs', 2, { resources, validateOnly: false }))['responses'];
+  await alter({ ...resource(2, 'b'), configs: [{ name: 'deletion.protection', value: 'true' }] });
+  expect(await alter(resource(2, 'a'), resource(2, 'b'))).toMatchObject([
+    { errorCode: 0 },
+    { errorCode: 44, errorMessage: expect.stringContaining('deletion.protection=true') },
   ]);
 });

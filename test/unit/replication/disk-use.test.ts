@@ -47,7 +47,7 @@ describe.each([1, 3])('on %i full disks', (nodes) => {
     await run(admin.createQueue('q', { topics: ['t'], attempts: 1 }));
     for (const n of upTo(60)) await send('t', `${n}`);
     await fill();
-    await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': 1 } }]));
+    await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': 1 } }], { force: true }));
     void client.queue('q').run(({ offset }) => {
       if (offset % 20 === 0) throw new Error('boom');
     });
@@ -117,7 +117,10 @@ describe.each([1, 3])('on %i full disks', (nodes) => {
     await send('one-key');
     await fill();
     await run(
-      admin.alterConfigs(names.map((name) => ({ name, set: { 'cleanup.policy': 'compact' } }))),
+      admin.alterConfigs(
+        names.map((name) => ({ name, set: { 'cleanup.policy': 'compact' } })),
+        { force: true },
+      ),
     );
     await pass(10_000);
     for (const { machine, log, fatal } of ids.map((id) => servers.node(id))) {
@@ -139,7 +142,7 @@ test('a follower that is full before its leader deletes what its leader deletes'
   for (const _ of upTo(2)) await send('t').catch(() => {});
   await pass(40_000);
   expect((await partition()).isrIds).not.toContain(follower);
-  await run(admin.alterConfigs([{ name: 't', set: { 'retention.bytes': MIB } }]));
+  await run(admin.alterConfigs([{ name: 't', set: { 'retention.bytes': MIB } }], { force: true }));
   await pass(30_000);
   expect(disk(follower).spaceLeft).toBeGreaterThan(RESERVE);
   // It is degraded until twice its reserve has been free for a minute.

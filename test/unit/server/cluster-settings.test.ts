@@ -42,7 +42,7 @@ async function started(first: Settings, ...others: Settings[]) {
     problems: async (id: number) => (await cluster.run(at(id).listBrokerProblems())).problems,
     async alter(set: Settings, ...unset: string[]): Promise<void> {
       const changed = await cluster.run(
-        at(1).alterBrokerConfigs([{ name: '', set, unset }], false),
+        at(1).alterBrokerConfigs([{ name: '', set, unset }], false, true),
       );
       expect(changed).toEqual([{ name: '' }]);
       await cluster.pass(1_000);

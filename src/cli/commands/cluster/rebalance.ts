@@ -23,7 +23,7 @@ import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { formatColumns } from '../../output/columns.ts';
 import { throwIfAnyFailed } from '../../output/outcomes.ts';
-import { pauseForCtrlC } from '../../warnings/warn-of-impact.ts';
+import { askAtTerminal } from '../../warnings/confirm.ts';
 
 /** `--json` has all. */
 const MAX_SHOWN_MOVES = 100;
@@ -38,7 +38,7 @@ export function addRebalance(noun: Command, context: CommandContext): void {
       'most that a broker sends in a second for moves, from now on; 0 for no limit',
     )
     .option('--no-wait', 'end when the moves have begun')
-    .option('--yes', 'do not wait for Ctrl-C after the plan')
+    .option('--yes', 'do not ask after the plan')
     .option('--cancel', 'take back all moves that are not finished, and end automatic balancing');
   // The controller carries out the moves, also if this command ends.
   addAdminOptions(rebalance).action(async (options) => {
@@ -68,7 +68,7 @@ export function addRebalance(noun: Command, context: CommandContext): void {
       const plan = await admin.planRebalance({ signal });
       if (!json) await output.write(planText(plan));
       const isToMove = plan.moves.length > 0 && !dryRun;
-      if (isToMove) await pauseForCtrlC(options, context);
+      if (isToMove) await askAtTerminal(options, context);
       if (!dryRun) await setRate(false);
       if (isToMove) {
         throwIfAnyFailed(await outcomesOf(admin.rebalance(plan, { signal })), errors);

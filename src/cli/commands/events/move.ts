@@ -40,7 +40,7 @@ const copyCommand = (noun: Command) =>
       .option('--config <KEY=VALUE>', 'a setting other than in OLD; may be repeated', addKeyValue)
       .option('--keep-open', 'only catch up; a later run closes OLD and opens NEW')
       .option('--dry-run', 'only print the plan and its warnings')
-      .option('--yes', 'do not wait after a warning'),
+      .option('--yes', 'do not ask after a warning'),
   );
 
 const exportCommand = (noun: Command) =>

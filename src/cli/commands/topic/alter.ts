@@ -6,7 +6,6 @@ import { withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { throwIfAnyFailed } from '../../output/outcomes.ts';
-import { confirm } from '../../warnings/confirm.ts';
 import { askingOf, warnOfImpact } from '../../warnings/warn-of-impact.ts';
 
 export function addAlter(noun: Command, context: CommandContext): void {
@@ -19,7 +18,7 @@ export function addAlter(noun: Command, context: CommandContext): void {
     .option('--config <KEY=VALUE>', 'a setting to set; may be repeated', addKeyValue)
     .option('--unset <KEY>', 'a setting to put back to its default; may be repeated', addItem)
     .option('--dry-run', 'only check it, and say what it would delete or weaken')
-    .option('--yes', 'confirm a loss, and do not wait after a warning');
+    .option('--yes', 'confirm a loss, and do not ask after a warning');
   addAdminOptions(alter).action(async (name, options) => {
     const { partitions, replicationFactor, config = {}, unset = [], dryRun } = options;
     const hasConfigs = Object.keys(config).length + unset.length > 0;
@@ -38,9 +37,7 @@ export function addAlter(noun: Command, context: CommandContext): void {
       const plan = await planTopicSteps(askingOf(admin, context), steps, {
         checkMoves: (moves) => throwIfAnyFailed(moves, context.errors),
       });
-      const asks = plan.losses.length > 0 && !dryRun;
-      const warned = await warnOfImpact(plan.impacts, asks ? { yes: true } : options, context);
-      if (asks) await confirm(options, context);
+      const warned = await warnOfImpact(plan.impacts, options, context);
       if (!dryRun) await plan.run();
       return {
         json: { name, ...warned },

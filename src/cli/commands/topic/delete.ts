@@ -12,7 +12,7 @@ import { printResult, withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { successes, throwIfAnyFailed } from '../../output/outcomes.ts';
-import { confirm } from '../../warnings/confirm.ts';
+import { confirming } from '../../warnings/confirm.ts';
 import { isMeant, noteKept } from '../../warnings/kept-topics.ts';
 import { askingOf, warnOfImpact } from '../../warnings/warn-of-impact.ts';
 
@@ -22,15 +22,14 @@ export function addDeletion(noun: Command, context: CommandContext): void {
     .description('delete topics; by default they can be undeleted for a day')
     .argument('<NAME...>')
     .option('--purge', 'remove their records at once and for good')
-    .option('--yes', 'delete also internal topics, and do not wait before a purge');
+    .option('--yes', 'delete also internal topics, and do not ask after a warning');
   addAdminOptions(remove).action(async (names, options) => {
     const { errors, signal } = context;
     const force = names.some(lossOfInternalTopic);
     await withClient(context, options, async (client) => {
       const { purge = false } = options;
       const impacts = await deletionImpacts(askingOf(client.admin(), context), names, purge);
-      const warned = await warnOfImpact(impacts, force ? { yes: true } : options, context);
-      if (force) await confirm(options, context);
+      const warned = await warnOfImpact(impacts, options, context);
       const topics = await outcomesOf(client.admin().deleteTopics(names, { signal, purge, force }));
       const deleted = successes(topics);
       const shown = [
@@ -67,21 +66,22 @@ export function addDeletion(noun: Command, context: CommandContext): void {
       'change a setting before retention goes on; repeatable',
       addKeyValue,
     )
-    .option('--yes', 'do not ask');
+    .option('--yes', 'confirm a --config that keeps fewer records');
   addAdminOptions(undelete).action((name, options) =>
     withAdmin(context, options, async (admin, { signal }) => {
       const { as: newName, id: topicId, config: configs = {} } = options;
-      const topic = await admin
-        .undeleteTopic(name, {
+      const topic = await confirming(options, context, (force) =>
+        admin.undeleteTopic(name, {
           signal,
+          force,
           configs,
           ...(newName && { newName }),
           ...(topicId && { topicId }),
-        })
-        .catch((error: unknown) => {
-          if (!VarveError.is(error) || error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
-          throw new CommandError(ExitCode.refused, `${errorText(error)}, with --as NAME`);
-        });
+        }),
+      ).catch((error: unknown) => {
+        if (!VarveError.is(error) || error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
+        throw new CommandError(ExitCode.refused, `${errorText(error)}, with --as NAME`);
+      });
       const along = topic.snapshots === undefined ? '' : `, with ${topic.snapshots}`;
       return {
         json: { ...topic, warnings: topic.warning === undefined ? [] : [topic.warning] },
@@ -95,7 +95,7 @@ export function addDeletion(noun: Command, context: CommandContext): void {
     .description('remove a deleted topic for good')
     .argument('<NAME>')
     .option('--id <ID>', 'which topic of that name (default: all deleted ones)', someText)
-    .option('--yes', 'do not wait after the warning');
+    .option('--yes', 'do not ask after the warning');
   addAdminOptions(purge).action((name, options) =>
     withAdmin(context, options, async (admin, call) => {
       const { id } = options;

@@ -149,7 +149,11 @@ test.for([[], ['d=1']])('a later switch to compaction takes no record, %#', asyn
   await world.send('t', unseen);
   const expected = await world.read('t');
   const untilMs = await moment(world);
-  await world.run(world.admin.alterConfigs([{ name: 't', set: { 'cleanup.policy': 'compact' } }]));
+  await world.run(
+    world.admin.alterConfigs([{ name: 't', set: { 'cleanup.policy': 'compact' } }], {
+      force: true,
+    }),
+  );
   await world.pass(120_000);
   expect(await world.read('t')).toEqual(expected.slice(1));
   await world.backUp({ full: true });

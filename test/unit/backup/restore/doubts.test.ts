@@ -15,7 +15,11 @@ async function backedUp(configs: Record<string, string> = {}) {
 
 test('the plan names the last backup before a topic became a compacted one', async () => {
   const { world, id } = await backedUp();
-  await world.run(world.admin.alterConfigs([{ name: 't', set: { 'cleanup.policy': 'compact' } }]));
+  await world.run(
+    world.admin.alterConfigs([{ name: 't', set: { 'cleanup.policy': 'compact' } }], {
+      force: true,
+    }),
+  );
   await world.backUp();
   await world.backUp();
   const other = await world.another();
@@ -29,7 +33,9 @@ test.for([
   ['9000000', '9000000', false],
 ])('with retention.ms %s and then %s a small loss is named: %s', async ([was, is, isNamed]) => {
   const { world } = await backedUp({ 'retention.ms': was });
-  await world.run(world.admin.alterConfigs([{ name: 't', set: { 'retention.ms': is } }]));
+  await world.run(
+    world.admin.alterConfigs([{ name: 't', set: { 'retention.ms': is } }], { force: true }),
+  );
   await world.backUp();
   await world.cluster.deleteRecords('t', 0, 1);
   await world.backUp();
@@ -115,7 +121,9 @@ test('an erased key is named though the newest backup lacks its marker', async (
 test('the plan names compaction that was switched on and off again', async () => {
   const { world, id } = await backedUp({ 'segment.ms': '1000', 'min.cleanable.dirty.ratio': '0' });
   const setPolicy = (policy: string) =>
-    world.run(world.admin.alterConfigs([{ name: 't', set: { 'cleanup.policy': policy } }]));
+    world.run(
+      world.admin.alterConfigs([{ name: 't', set: { 'cleanup.policy': policy } }], { force: true }),
+    );
   const untilMs = world.env.clock.wallMs();
   await world.pass(2_000);
   await setPolicy('compact');
@@ -137,7 +145,9 @@ test('the plan names compaction that was switched on and off again', async () =>
 test('a small loss is named though the short retention was taken back', async () => {
   const { world } = await backedUp({ 'retention.ms': '9000000' });
   for (const ms of ['8000000', '9000000']) {
-    await world.run(world.admin.alterConfigs([{ name: 't', set: { 'retention.ms': ms } }]));
+    await world.run(
+      world.admin.alterConfigs([{ name: 't', set: { 'retention.ms': ms } }], { force: true }),
+    );
     await world.cluster.deleteRecords('t', 0, 1);
     await world.backUp();
   }

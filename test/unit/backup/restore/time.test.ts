@@ -61,7 +61,9 @@ test.for([
     await world.backUp();
     await world.send('t', ['k=2', 'k=3']);
     const untilMs = await moment(world);
-    await world.run(world.admin.alterConfigs([{ name: 't', set: { 'retention.ms': '600000' } }]));
+    await world.run(
+      world.admin.alterConfigs([{ name: 't', set: { 'retention.ms': '600000' } }], { force: true }),
+    );
     for (const offset of [start, 6]) {
       await world.send('t', ['k=late']);
       await world.cluster.deleteRecords('t', 0, offset);

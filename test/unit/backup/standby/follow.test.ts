@@ -143,7 +143,9 @@ test('records that only the standby has compacted come back when compaction is s
   await sync();
   standby.log('t').roll();
   await standby.pass(3_000);
-  await original.run(original.admin.alterConfigs([{ name: 't', unset: ['cleanup.policy'] }]));
+  await original.run(
+    original.admin.alterConfigs([{ name: 't', unset: ['cleanup.policy'] }], { force: true }),
+  );
   await sync();
   expect((await promote()).records['t']).toHaveLength(2);
 });

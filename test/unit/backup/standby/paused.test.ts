@@ -23,7 +23,7 @@ async function backedUp(): Promise<BackupWorld> {
   await run(admin.grant(RIGHT));
   await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'off' } }));
   await run(admin.setQuota({ user: 'ann' }, { producerByteRate: 1e6 }));
-  await run(admin.alterBrokerConfigs({ set: { 'log.retention.ms': 86_400_000 } }));
+  await run(admin.alterBrokerConfigs({ set: { 'log.retention.ms': 86_400_000 } }, { force: true }));
   await original.backUp();
   // The promotion has this record to copy.
   await original.send('t', ['k=2']);

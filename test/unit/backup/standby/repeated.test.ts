@@ -83,7 +83,9 @@ test('a repeated promotion keeps the defaults of the original in force', async (
   await sync();
   await kill(AT_END);
   await kill(AT_END);
-  await standby.run(standby.admin.alterBrokerConfigs({ set: { 'log.retention.ms': 1000 } }));
+  await standby.run(
+    standby.admin.alterBrokerConfigs({ set: { 'log.retention.ms': 1000 } }, { force: true }),
+  );
   await standby.pass(310_000);
   await standby.restore();
   await standby.pass(310_000);

@@ -157,7 +157,9 @@ test('a topic that an earlier promotion has named can be replaced on the way bac
   const { original, sync, promote } = await twoSites();
   const name = `t.standby-${'a'.repeat(22)}`;
   const setPolicy = (policy: string) =>
-    original.run(original.admin.alterConfigs([{ name, set: { 'cleanup.policy': policy } }]));
+    original.run(
+      original.admin.alterConfigs([{ name, set: { 'cleanup.policy': policy } }], { force: true }),
+    );
   await original.cluster.addTopic(name);
   await setPolicy('compact');
   await original.send(name, ['k=1']);

@@ -265,3 +265,12 @@ test('a change that fails as a whole costs no quota', async () => {
   );
   expect((await world.run(as('ann').createTopics([topic('a')], false)))[0].error).toBeUndefined();
 });
+
+test('the end of enforce needs a confirmation', async () => {
+  const { world, as, grant } = await open({ 'access.mode': 'enforce' });
+  await grant({ user: 'root', admin: true });
+  const audit = (force?: boolean) =>
+    world.run(as('root').alterBrokerConfigs(mode('audit'), false, force));
+  await expect(audit()).rejects.toThrow('rights will no longer be enforced');
+  expect(await audit(true)).toEqual([{ name: '' }]);
+});

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { topicSettingImpacts } from '../../../../src/operations/assess-impact.ts';
 import { tierWorld } from '../../../support/tier-world.ts';
 import { apply } from '../../apply/applying.ts';
 import { backupWorld, strings } from '../../backup/backup-world.ts';
@@ -83,20 +82,17 @@ test('apply adds partitions before a window, and after its removal', async () =>
   for (const count of [2, 3]) expect(await steps(count, '')).toHaveLength(1);
 });
 
-test('a window outlasts the default retention, and its removal warns of that', async () => {
+test('a window outlasts the default retention, and its removal needs a confirmation', async () => {
   const world = await backupWorld({
     settings: { 'log.retention.ms': '5s', 'log.retention.check.interval.ms': '1s' },
   });
-  const { run, admin, pass, env } = world;
+  const { run, admin, pass } = world;
   await run(admin.createTopic({ name: 't', configs: { [WINDOW]: '1h' } }));
   await send(world, 'a');
   await pass(20_000);
   expect(await send(world, 'a')).toMatchObject({ duplicate: true });
-  const impacts = (wanted) =>
-    run(topicSettingImpacts({ admin, nowMs: env.clock.wallMs() }, 't', wanted));
-  expect(await impacts({ set: { [WINDOW]: '2h' } })).toEqual([]);
+  const alter = (wanted) => run(admin.alterConfigs([{ name: 't', ...wanted }]));
+  await alter({ set: { [WINDOW]: '2h' } });
   for (const wanted of [{ unset: [WINDOW] }, { set: { [WINDOW]: '10s' } }])
-    expect(await impacts(wanted)).toMatchObject([
-      { deletes: true, text: expect.stringContaining('1 record') },
-    ]);
+    await expect(alter(wanted)).rejects.toThrow('instead of 2 hours');
 });

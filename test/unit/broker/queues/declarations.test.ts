@@ -213,7 +213,7 @@ test('a new queue does not take over a group that retention has passed', async (
   await pass(10_000);
   await run(consumer.close());
   await send([2]);
-  await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': '1m' } }]));
+  await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': '1m' } }], { force: true }));
   await pass(700_000);
   const create = () => admin.createQueue('g', { topics: ['t'] });
   expect((await failure(create())).message).toContain('reset g --topic t:0 --to earliest');

@@ -40,7 +40,7 @@ test('a setting that cannot be read costs its topic alone, deletes nothing, and 
   expect(described.find(({ name }) => name === 'retention.ms').value).toBe('for ever');
 
   const mend = { name: 't', set: { 'retention.ms': '-1' }, unset: [] };
-  await world.run(world.useCases.alterTopicConfigs([mend], false));
+  await world.run(world.useCases.alterTopicConfigs([mend], false, true));
   expect(told(await produce('t'))).toEqual(['1 NONE']);
   expect(world.logs.log({ topic: 't', partition: 0 }).logStartOffset).toBe(0);
 });
@@ -51,6 +51,6 @@ test('a default that cannot be read costs only the topics that use it', async ()
   await store({ type: 'broker-config', nodeId: null, key: 'log.retention.ms', value: '?' });
   expect(world.broker.services.replicas.unserved().map(partitionName)).toEqual(['plain-0']);
   const mend = { name: '', set: {}, unset: ['log.retention.ms'] };
-  await world.run(world.useCases.alterBrokerConfigs([mend], false));
+  await world.run(world.useCases.alterBrokerConfigs([mend], false, true));
   expect(told(await produce('plain'))).toEqual(['0 NONE']);
 });

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { nodeCaller } from '../../../../src/model/caller.ts';
 import { atLevel } from '../../../support/older-level.ts';
 import { queueWorld } from '../../../support/queue-world.ts';
 
@@ -73,7 +74,7 @@ test('a service starts although the snapshots of its store were deleted', async 
   expect((await run(admin.describeTopic('s.snapshots'))).keyIndex).toBe('table');
 });
 
-test('until the upgrade nothing needs a confirmation, which older clients cannot give', async () => {
+test('until the upgrade queues and partitions need no confirmation, which older clients cannot give', async () => {
   const world = await atLevel(8, () => queueWorld({ order: 'key' }));
   await world.send([1], { key: 'a' });
   expect(await grow(world, 't', 2)).toBeUndefined();
@@ -92,4 +93,53 @@ test.each([
   expect(await failure(admin.deleteTopic(name, { purge: true }))).toMatchObject(refusal(content));
   expect(await run(admin.describeTopic(name))).toMatchObject({ topicId });
   await run(admin.deleteTopic(name, FORCE));
+});
+
+const SHORT = { set: { 'retention.ms': 365 } };
+
+test.each([
+  [{}, SHORT, '365 milliseconds instead of 7 days'],
+  [{ 'retention.ms': -1 }, { unset: ['retention.ms'] }, '7 days instead of for ever'],
+  [{}, { set: { 'retention.bytes': 50 } }, '50 bytes'],
+  [{}, { set: { 'cleanup.policy': 'compact' } }, 'only the newest record'],
+  [{}, { set: { 'retention.ignored.queues': '*' } }, 'jobs of any queue'],
+])(
+  'a topic with %j and records takes %j only with a confirmation',
+  async (configs, change, text) => {
+    const { run, send, failure, admin } = await queueWorld({}, { nodes: 3 });
+    await run(admin.createTopics(['empty', 'u'].map((name) => ({ name, configs }))));
+    await run(admin.alterConfigs([{ name: 'empty', ...change }]));
+    await send([1], { topic: 'u', key: 'a' });
+    const before = await run(admin.describeConfigs(['u']));
+    const changes = [{ name: 'u', ...change }];
+    expect(await failure(admin.alterConfigs(changes))).toMatchObject(refusal(text));
+    expect(await run(admin.describeConfigs(['u']))).toEqual(before);
+    await run(admin.alterConfigs(changes, FORCE));
+    expect(await run(admin.describeConfigs(['u']))).not.toEqual(before);
+  },
+);
+
+test('no confirmation shortens the retention of a protected topic', async () => {
+  const { run, send, failure, admin } = await queueWorld();
+  await send([1]);
+  await run(admin.alterConfigs([{ name: 't', set: { 'deletion.protection': true } }]));
+  const refused = { code: 'POLICY_VIOLATION', message: expect.stringContaining('protection=true') };
+  expect(await failure(admin.alterConfigs([{ name: 't', ...SHORT }], FORCE))).toMatchObject(
+    refused,
+  );
+  const ofAll = { set: { 'log.retention.ms': 365 } };
+  expect(await failure(admin.alterBrokerConfigs(ofAll, FORCE))).toMatchObject(refused);
+  await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': '30d' } }]));
+  await run(admin.alterBrokerConfigs(ofAll, FORCE));
+});
+
+test('before the upgrade only a client that can confirm has to', async () => {
+  const { run, send, failure, admin, cluster } = await atLevel(8, () => queueWorld());
+  await send([1]);
+  expect(await failure(admin.alterConfigs([{ name: 't', ...SHORT }]))).toMatchObject(
+    refusal('365'),
+  );
+  const older = cluster.servers.node(1).server.broker.api.as(nodeCaller);
+  const changes = [{ name: 't', set: { 'retention.ms': '365' }, unset: [] }];
+  expect(await run(older.alterTopicConfigs(changes, false))).toEqual([{ name: 't' }]);
 });

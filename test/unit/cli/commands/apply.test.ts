@@ -42,9 +42,10 @@ test('the commands of the guide', async () => {
 
 test('a dry run shows drift, and a warning stops the whole plan without --yes', async () => {
   await apply('topics: { a: }');
+  await run(['produce', 'a'], { input: 'kept\n' });
   const file = 'topics: { b: , a: { configs: { retention.ms: 1h } } }';
   const plan = {
-    stdout: 'create topic b\nchange a: retention.ms default -> 3600000\n',
+    stdout: 'create topic b\nchange a: retention.ms default -> 3600000 (1 hour)\n',
     stderr: expect.stringContaining('warning: a will keep records for 1 hour instead of 7 days'),
   };
   expect(await apply(file, '--dry-run', '--yes')).toEqual({ ...plan, code: 7 });

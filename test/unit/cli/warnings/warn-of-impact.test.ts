@@ -1,5 +1,5 @@
+import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { Interrupted } from '../../../../src/cli/exit-code.ts';
 import { openClient } from '../../../../src/client/client.ts';
 import { hostOf, ServerCluster } from '../../../support/server-cluster.ts';
 import { Captured, type RunOptions, varve } from '../run-varve.ts';
@@ -33,67 +33,85 @@ async function world() {
 
 const terminal = () => Object.assign(new Captured(), { isTTY: true });
 
-test('a script is told what a shorter retention deletes, and goes on', async () => {
+test('a script shortens a retention only with --yes', async () => {
   const { run, retention } = await world();
-  const dry = await run('topic alter t --config retention.ms=1d --dry-run', { stderr: terminal() });
-  expect(dry.stderr).toMatch(
-    /^warning: t will keep records for 1 day instead of 7 days\. .* up to 100 of 150 records \(about .*\) for good\n$/,
-  );
+  const line = 'topic alter t --config retention.ms=1d';
+  const dry = await run(`${line} --dry-run`);
+  expect(dry).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(
+      /^warning: t will keep records for 1 day instead of 7 days\. .* for good\n$/,
+    ),
+  });
+  expect((await run(line)).code).toBe(4);
   expect(await retention()).toEqual([7]);
-  const { code, stdout, stderr } = await run('topic alter t --config retention.ms=1d --json');
+  const { code, stdout, stderr } = await run(`${line} --yes --json`);
   expect({ code, stderr }).toEqual({ code: 0, stderr: dry.stderr });
   expect(JSON.parse(stdout)).toEqual({ name: 't', warnings: [expect.any(String)] });
   expect(await retention()).toEqual([1]);
   expect((await run('topic alter t --config retention.ms=30d')).stderr).toBe('');
-  expect((await run('topic alter t --unset retention.ms')).stderr).toContain(
-    '7 days instead of 30 days. The next check of retention deletes none',
-  );
+  expect(await run('topic alter t --unset retention.ms')).toMatchObject({
+    code: 4,
+    stderr: expect.stringContaining('7 days instead of 30 days'),
+  });
 });
 
-test('a person gets the time for Ctrl-C, unless they say --yes', async () => {
-  const { cluster, run, retention } = await world();
-  const [stderr, stop] = [terminal(), new AbortController()];
-  const press = () => stop.abort(new Interrupted('SIGINT'));
-  void stderr.until('Ctrl-C').then(() => cluster.clients.env.timers.after(4_000, press));
-  const stopped = await run('topic alter t --config retention.ms=7', {
-    stderr,
-    signal: stop.signal,
-  });
-  expect(stopped).toMatchObject({ code: 130, stderr: expect.stringContaining('150 of 150') });
-  expect(await retention()).toEqual([7]);
-  expect((await run('topic alter t --config retention.ms=5d', { stderr: terminal() })).code).toBe(
-    0,
-  );
-  expect(await retention()).toEqual([5]);
-  const sure = await run('topic alter t --config retention.ms=4d --yes', { stderr: terminal() });
-  expect(sure.stderr).toMatch(/^warning: [^\n]*\n$/);
-});
+test.each(['retention.ms=5d', 'durability=replicated'])(
+  'a terminal asks before %s',
+  async (setting) => {
+    const { run } = await world();
+    const answering = (answer: string, flags = '') =>
+      run(`topic alter t --config ${setting}${flags}`, {
+        stderr: terminal(),
+        input: Object.assign(Readable.from([answer]), { isTTY: true }),
+      });
+    expect((await answering('n', ' --dry-run')).stderr).not.toContain('[y/N]');
+    expect(await answering('n')).toMatchObject({
+      code: 4,
+      stderr: expect.stringContaining('[y/N]'),
+    });
+    expect(await answering('y')).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('[y/N]'),
+    });
+  },
+);
 
 test('a default is weighed for the topics that follow it, also when it is unset', async () => {
-  const { cluster, admin, run } = await world();
+  const { cluster, admin, run, retention } = await world();
   await cluster.run(admin.createTopic({ name: 'own', configs: { 'retention.ms': '9d' } }));
   expect((await run('config set log.retention.ms=30d')).stderr).toBe('');
   expect((await run('config set log.retention.ms=2d --dry-run')).stderr).toMatch(
-    /^warning: t, new topics will keep records for 2 days instead of 30 days\. .* 100 of 150/,
+    /^warning: t will keep records for 2 days instead of 30 days/,
   );
-  expect((await run('config unset log.retention.ms')).stderr).toContain(
-    '7 days instead of 30 days',
-  );
+  expect((await run('config unset log.retention.ms')).code).toBe(4);
+  expect(await retention()).toEqual([30]);
+  expect((await run('config unset log.retention.ms --yes')).code).toBe(0);
+  expect(await retention()).toEqual([7]);
 });
 
-test('a change that is refused warns of nothing, and a dead leader stops no change', async () => {
+test('a change that is refused warns of nothing, and a dead leader stops no confirmed change', async () => {
   const { cluster, admin, run } = await world();
-  expect((await run('topic alter t --config retention.ms=7 --config no=1')).stderr).not.toContain(
-    'warning',
-  );
+  const line = 'topic alter t --config retention.ms=7';
+  expect((await run(`${line} --config no=1`)).stderr).not.toContain('warning');
   await run('partition reassign t 0 3');
   await cluster.stop(3);
   await cluster.pass(3_000);
   expect((await cluster.run(admin.describeTopic('t'))).partitions[0].leaderId).toBe(-1);
-  expect(await run('topic alter t --config retention.ms=7')).toMatchObject({
-    code: 0,
-    stderr: expect.stringContaining('could not be counted'),
+  expect((await run(line)).code).toBe(4);
+  expect((await run(`${line} --yes`)).code).toBe(0);
+});
+
+test('an undelete shortens the retention only with --yes', async () => {
+  const { run, retention } = await world();
+  await run('topic delete t');
+  const line = 'topic undelete t --config retention.ms=1d';
+  expect(await run(line)).toMatchObject({
+    code: 4,
+    stderr: expect.stringMatching(/^warning: t will keep records for 1 day/),
   });
+  expect((await run(`${line} --yes`)).code).toBe(0);
+  expect(await retention()).toEqual([1]);
 });
 
 test('fewer copies are announced, and health and the list of brokers tell what is left', async () => {
@@ -114,11 +132,6 @@ test('fewer copies are announced, and health and the list of brokers tell what i
   expect(states).toEqual(['in service', 'drained', 'in service']);
 });
 
-test('records that expire before the next check of retention count, too', async () => {
-  const { run } = await world();
-  expect((await run('topic alter t --config retention.ms=1m')).stderr).toContain('150 of 150');
-});
-
 test('a setting of one broker that does not exist is unset without a warning', async () => {
   const { run } = await world();
   await run('config set log.retention.ms=30d');
@@ -131,7 +144,7 @@ test('a setting of one broker that does not exist is unset without a warning', a
 test('an unclean election is announced', async () => {
   const { run } = await world();
   expect((await run('partition elect t 0 --unclean', { stderr: terminal() })).stderr).toMatch(
-    /^warning: .* lost for good, .* also after a restore, until you reset them. Transactions .*\ngoing on in 5 s/,
+    /^warning: .* lost for good, .* also after a restore, until you reset them. Transactions /,
   );
   expect((await run('partition elect t 0', { stderr: terminal() })).stderr).toBe('');
 });

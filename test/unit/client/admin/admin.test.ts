@@ -105,6 +105,7 @@ test('changes of settings and the place a value comes from', async () => {
   expect(calls[1]!.request).toEqual({
     topics: [{ name: 'orders', set: { x: '2' }, unset: ['y'] }],
     validateOnly: false,
+    force: false,
   });
 });
 

@@ -8,7 +8,8 @@ async function behind(partitionCount = 1, nodes = 1) {
   const world = await groupWorld(partitionCount, { nodes, settings });
   const { admin, send, run, pass } = world;
   const reset = (offset) => run(admin.resetGroupOffsets('g', [{ ...T0, to: { offset } }]));
-  const retain = (ms) => run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': `${ms}` } }]));
+  const retain = (ms) =>
+    run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': `${ms}` } }], { force: true }));
   await send([0, 1, 2]);
   await reset(1);
   return {

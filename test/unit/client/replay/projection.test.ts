@@ -295,14 +295,18 @@ test('a topic that is only compacted is whole, wherever it starts', async () => 
   const { client, admin, cluster, send, run, warnings } = await groupWorld(1, NO_RETENTION);
   await send([1, 2, 3], (value) => ({ key: `${value}` }));
   await cluster.deleteRecords('t', 0, 2);
-  await run(admin.alterConfigs([{ name: 't', set: { 'cleanup.policy': 'compact' } }]));
+  await run(
+    admin.alterConfigs([{ name: 't', set: { 'cleanup.policy': 'compact' } }], { force: true }),
+  );
   await run(client.projection('t', counting).caughtUp);
   expect(warnings()).toEqual([]);
 });
 
 test('a first start tells of retention, and a rebuild after it keeps what was saved', async () => {
   const { client, admin, cluster, send, run, warnings } = await groupWorld(1, NO_RETENTION);
-  await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': '86400000' } }]));
+  await run(
+    admin.alterConfigs([{ name: 't', set: { 'retention.ms': '86400000' } }], { force: true }),
+  );
   await send([1, 2, 3]);
   const db = new MemoryDatabase();
   const saves = [];

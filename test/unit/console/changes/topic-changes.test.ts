@@ -60,9 +60,13 @@ test('a preview says what a change deletes or weakens, and a deletion needs the 
     preview('setTopicSetting', { topic: 't', name: 'retention.ms', value });
   expect(await retention('7')).toMatchObject({
     typed: 't',
-    warnings: [expect.stringContaining('up to 30 of 30 records')],
+    warnings: [expect.stringContaining('7 milliseconds instead of 7 days')],
+    table: [
+      ['Now', 'After'],
+      ['604800000 (7 days)', '7 (7 milliseconds)'],
+    ],
   });
-  expect(await retention('1d')).not.toHaveProperty('typed');
+  expect(await retention('8d')).not.toHaveProperty('typed');
   expect((await retention('30d')).warnings).toEqual([]);
   const { warnings, table } = await preview('setReplicationFactor', {
     topic: 't',

@@ -70,7 +70,7 @@ test('a hold for which an admin has asked outlives all readers', async () => {
 
 test('no hold ends while rights are not enforced', async () => {
   const { run, admin, isHeld } = await teams();
-  await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'audit' } }));
+  await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'audit' } }, { force: true }));
   await run(admin.deleteUser('a'));
   await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'enforce' } }));
   expect(await isHeld()).toBe(true);
@@ -81,7 +81,11 @@ test('the owner of a topic sees what holds it, and lifts that for good', async (
   expect(await run(a.listRetentionHolds())).toEqual([]);
   expect(await run(b.listRetentionHolds({ endedBy: { deletedUsers: ['a'] } }))).toEqual([]);
   expect(await run(b.listRetentionHolds())).toEqual([HOLD]);
-  await run(b.alterConfigs([{ name: 'b.visits', set: { 'retention.ignored.queues': 'a.q' } }]));
+  await run(
+    b.alterConfigs([{ name: 'b.visits', set: { 'retention.ignored.queues': 'a.q' } }], {
+      force: true,
+    }),
+  );
   await run(a.createQueue('a.q', { topics: ['b.visits'] }));
   expect(await isHeld()).toBe(false);
   expect(await run(b.listRetentionHolds())).toEqual([]);

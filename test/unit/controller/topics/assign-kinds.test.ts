@@ -10,7 +10,7 @@ import {
   encodeMetadataRecord,
 } from '../../../../src/metadata/metadata-record-codec.ts';
 import { nodeCaller } from '../../../../src/model/caller.ts';
-import { brokerSettingImpacts, deletionImpacts } from '../../../../src/operations/assess-impact.ts';
+import { deletionImpacts } from '../../../../src/operations/assess-impact.ts';
 import { queueWorld } from '../../../support/queue-world.ts';
 import { backupWorld } from '../../backup/backup-world.ts';
 
@@ -100,13 +100,14 @@ test('deleting the dead-letter topic of a queue warns, and its successor keeps r
   expect(await impacts()).toEqual([]);
 });
 
-test('a shorter default retention warns only of the topics that follow it', async () => {
-  const { run, admin } = await queueWorld();
+test('a shorter default retention concerns only the topics that follow it', async () => {
+  const { run, admin, send, failure } = await queueWorld();
   await run(admin.createEventStore('ledger'));
   await run(admin.createTopic({ name: 'clicks' }));
-  const impacts = await run(
-    brokerSettingImpacts({ admin, nowMs: 0 }, { set: { 'log.retention.ms': '1000' } }),
+  await send([1]);
+  const { message } = await failure(
+    admin.alterBrokerConfigs({ set: { 'log.retention.ms': '1000' } }),
   );
-  expect(JSON.stringify(impacts)).toContain('clicks');
-  expect(JSON.stringify(impacts)).not.toMatch(/ledger|dead-letters/);
+  expect(message).toContain('clicks');
+  expect(message).not.toMatch(/ledger|dead-letters/);
 });

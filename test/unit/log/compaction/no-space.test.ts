@@ -24,7 +24,9 @@ test('a compaction that cannot fit makes no disk refuse records, and costs no de
   world.cluster.servers.node(1).machine.disk.faults.spaceLeft = 10 * MIB;
   await pass(5000);
   expect(await run(admin.listDeletedTopics())).toHaveLength(1);
-  await run(admin.alterConfigs([{ name: 'big', set: { 'cleanup.policy': 'compact' } }]));
+  await run(
+    admin.alterConfigs([{ name: 'big', set: { 'cleanup.policy': 'compact' } }], { force: true }),
+  );
   const failed = [];
   for (const n of upTo(200)) {
     await pass(1000);

@@ -24,7 +24,7 @@ test('retention by time stops at a young record in the bucket, whatever the age 
   const world = await tierWorld({ configs: { 'retention.ms': -1, 'segment.ms': '36500d' } });
   const { fill, admin, run, pass, replica, objectsWith } = world;
   await fill(100, (n) => (n === 40 ? {} : { timestampMs: 1, key: `old-${n}-` }));
-  await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': '1h' } }]));
+  await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': '1h' } }], { force: true }));
   await pass(SWEPT_MS);
   // The old records have only just arrived.
   expect(replica().log).toMatchObject({

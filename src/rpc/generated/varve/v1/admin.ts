@@ -311,6 +311,7 @@ export interface UndeleteTopicRequest {
   readonly newName: string;
   readonly configs: { [key: string]: string };
   readonly withoutSnapshots?: boolean | undefined;
+  readonly force?: boolean | undefined;
 }
 
 export interface UndeleteTopicRequest_ConfigsEntry {
@@ -398,6 +399,7 @@ export interface AlterBrokerConfigsRequest {
   readonly unset: readonly string[];
   readonly validateOnly: boolean;
   readonly restoreEpoch?: number | undefined;
+  readonly force?: boolean | undefined;
 }
 
 export interface AlterBrokerConfigsRequest_SetEntry {
@@ -420,6 +422,7 @@ export interface AlterConfigsRequest {
   readonly topics: readonly ConfigChanges[];
   readonly validateOnly: boolean;
   readonly restoreEpoch?: number | undefined;
+  readonly force?: boolean | undefined;
 }
 
 export interface ConfigChanges {

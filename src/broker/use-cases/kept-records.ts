@@ -1,0 +1,136 @@
+import { checkProtection } from '../../controller/topics/deletion-protection.ts';
+import { delay } from '../../env/abortable.ts';
+import { mapLimited } from '../../env/concurrency.ts';
+import { keptBy, retentionLoss } from '../../log/retention-losses.ts';
+import {
+  COORDINATOR_TOPICS,
+  type MetadataImage,
+  metadataLevel,
+  type TopicImage,
+  topicByName,
+} from '../../metadata/image.ts';
+import { unconfirmed } from '../../model/confirmation.ts';
+import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
+import { nameList } from '../../model/name-list.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
+import { logConfigOf } from '../../replication/dynamic-settings.ts';
+import { findStarts } from '../share/queue-leaders.ts';
+import { onTopic } from './rights.ts';
+import type { Context } from './use-case.ts';
+
+// Guards the records that exist against settings that would keep fewer of them.
+
+export const TOPICS_AT_A_TIME = 16;
+/** The leaders of a new topic may not know of it yet. */
+const LEADER_WAIT_MS = 2_000;
+const RETRY_MS = 100;
+
+/** @param force missing from older clients, which need no confirmation before the upgrade */
+export const isConfirmed = ({ metadata }: Context, force: boolean | undefined): boolean =>
+  force ?? metadataLevel(metadata.image) < KEPT_JOBS_LEVEL;
+
+/** Undefined if a leader does not tell. */
+export async function hasRecords(
+  { metadata: { image }, queues }: Context,
+  name: string,
+): Promise<boolean | undefined> {
+  if (topicByName(image, name) === undefined) return false;
+  const [starts, ends] = await Promise.all(
+    [0, -1].map((timestampMs) => findStarts(image, name, timestampMs, queues)),
+  );
+  if (starts === undefined || ends === undefined) return undefined;
+  const endOf = new Map(ends.map(({ partition, offset }) => [partition, offset]));
+  return starts.some(({ partition, offset }) => offset < endOf.get(partition)!);
+}
+
+interface Loss {
+  readonly name: string;
+  readonly text: string;
+  readonly protection: Refusal | null;
+}
+
+/**
+ * Judges a change of settings by the images before and after it. It refuses if one of the topics
+ * would keep fewer records, and may have some. A confirmation does not help a protected topic.
+ *
+ * @param names of the topics in `after`
+ */
+export async function checkKeptRecords(
+  context: Context,
+  { before, after }: { readonly before: MetadataImage; readonly after: MetadataImage },
+  names: readonly string[],
+  force: boolean | undefined,
+): Promise<Refusal | undefined> {
+  const losses = names.flatMap((name): Loss[] => {
+    const [was, is] = [topicByName(before, name), topicByName(after, name)];
+    // Their compaction removes only what the coordinators have replaced.
+    if (was === undefined || is === undefined || COORDINATOR_TOPICS.has(name)) return [];
+    const text = retentionLoss(keptIn(context, before, was), keptIn(context, after, is));
+    if (text === undefined) return [];
+    return [{ name, text, protection: checkProtection(before, was) && checkProtection(after, is) }];
+  });
+  const isShown = ({ name }: Loss): boolean =>
+    context.access.shows(context.caller, onTopic('Describe', name));
+  const guarded = await oneWithRecords(
+    context,
+    losses.filter(({ protection }) => protection),
+  );
+  if (guarded !== undefined)
+    return refuse(
+      'POLICY_VIOLATION',
+      isShown(guarded)
+        ? `${guarded.name} would lose records: it ${guarded.text}. But ${guarded.protection!.detail}`
+        : 'a topic that you may not describe would lose records, and has deletion.protection=true',
+    );
+  if (isConfirmed(context, force) || !(await oneWithRecords(context, losses))) return undefined;
+  const texts = Array.from(
+    Map.groupBy(losses, ({ text }) => text),
+    ([text, alike]) => {
+      const shown = alike.filter(isShown).map(({ name }) => name);
+      const hidden = shown.length < alike.length ? ['topics that you may not describe'] : [];
+      return `${nameList([...shown, ...hidden])} ${text}`;
+    },
+  );
+  return unconfirmed(
+    `${texts.slice(0, 3).join('; ')}${texts.length > 3 ? '; and so on' : ''}${FOR_GOOD}`,
+  );
+}
+
+/** The same for the settings with which a topic is undeleted. Its records cannot be counted. */
+export function checkUndeletedRecords(
+  context: Context,
+  topic: TopicImage,
+  configs: Readonly<Record<string, string>>,
+  force: boolean | undefined,
+): Refusal | undefined {
+  const { image } = context.metadata;
+  const changed = { configs: new Map([...topic.configs, ...Object.entries(configs)]) };
+  const text = retentionLoss(keptIn(context, image, topic), keptIn(context, image, changed));
+  if (text === undefined) return undefined;
+  if (isConfirmed(context, force)) return checkProtection(image, topic) ?? undefined;
+  return unconfirmed(`${topic.deletion?.name ?? topic.name} ${text}${FOR_GOOD}`);
+}
+
+const FOR_GOOD = '. That can delete existing records for good';
+
+const keptIn = (context: Context, image: MetadataImage, { configs }: Pick<TopicImage, 'configs'>) =>
+  keptBy(logConfigOf(image, configs, context.topicDefaults).config);
+
+/** A topic whose leaders do not tell counts as one with records. */
+async function oneWithRecords(
+  context: Context,
+  losses: readonly Loss[],
+): Promise<Loss | undefined> {
+  const { clock, timers, caller } = context;
+  const deadlineMs = clock.monotonicMs() + LEADER_WAIT_MS;
+  let found: Loss | undefined;
+  await mapLimited(losses, TOPICS_AT_A_TIME, async (loss) => {
+    while (found === undefined) {
+      const has = await hasRecords(context, loss.name);
+      if (has === false) return;
+      if (has || clock.monotonicMs() >= deadlineMs) found ??= loss;
+      else await delay(RETRY_MS, timers, caller.signal);
+    }
+  });
+  return found;
+}

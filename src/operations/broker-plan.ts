@@ -1,0 +1,38 @@
+import type { Admin } from '../client/api/admin.ts';
+import { lossIn } from '../model/confirmation.ts';
+import { type Asking, brokerSettingImpacts } from './assess-impact.ts';
+import { type Impact, impactOfLoss } from './impact.ts';
+
+export interface BrokerPlan {
+  /** `run` confirms those that need it. */
+  readonly impacts: readonly Impact[];
+  run(): Promise<void>;
+}
+
+/**
+ * Validates and assesses a change of the settings of brokers, for the command and the console.
+ *
+ * @param admin makes and validates the change
+ */
+export async function planBrokerSettings(
+  asking: Asking,
+  wanted: {
+    readonly nodeId?: number | undefined;
+    readonly set?: Readonly<Record<string, string>>;
+    readonly unset?: readonly string[];
+  },
+  admin: Admin = asking.admin,
+): Promise<BrokerPlan> {
+  const losses: Impact[] = [];
+  const call = { ...(asking.signal && { signal: asking.signal }) };
+  const send = (validateOnly: boolean): Promise<void> =>
+    admin.alterBrokerConfigs(wanted, { ...call, validateOnly, force: losses.length > 0 });
+  await send(true).catch((error: unknown) => {
+    const text = lossIn(error);
+    if (text === undefined) throw error;
+    losses.push(impactOfLoss(text));
+    return send(true);
+  });
+  const impacts = [...losses, ...(await brokerSettingImpacts(asking, wanted))];
+  return { impacts, run: () => send(false) };
+}

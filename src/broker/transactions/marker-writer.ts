@@ -98,13 +98,18 @@ export class MarkerWriter {
     });
   }
 
-  /** Aborts a transaction that no coordinator will end (KIP-664). */
+  /**
+   * Aborts a transaction that no coordinator will end (KIP-664).
+   *
+   * @param check rejects unless that is so
+   */
   async abortHanging(
     place: TopicPartition,
     { producerId, producerEpoch }: ProducerEpoch,
+    check: () => Promise<void>,
   ): Promise<void> {
     const claim = { ...place, topicId: new Uint8Array(0), leaderEpoch: NO_LEADER_EPOCH };
-    await this.#with(claim, ({ log }, append) => {
+    const firstOffsetIn = ({ log }: Partition): number => {
       const open = log.openTransaction(producerId);
       if (open === undefined) {
         const detail = `producer ${producerId} has no open transaction in ${partitionName(place)}`;
@@ -114,6 +119,14 @@ export class MarkerWriter {
         const detail = `the open transaction of producer ${producerId} in ${partitionName(place)} has epoch ${open.producerEpoch}, not ${producerEpoch}`;
         throw new ApiError(Errors.INVALID_PRODUCER_EPOCH, detail);
       }
+      return open.firstOffset;
+    };
+    const checked = firstOffsetIn(this.#led(claim));
+    await check();
+    await this.#with(claim, (partition, append) => {
+      if (firstOffsetIn(partition) !== checked)
+        throw new ApiError(Errors.INVALID_TXN_STATE, 'the transaction has ended meanwhile');
+      const { log } = partition;
       const offset = log.logEndOffset;
       const { coordinatorEpoch, ledMarker } = log.producer(producerId)!;
       const timestampMs = this.#deps.clock.wallMs();
@@ -121,6 +134,12 @@ export class MarkerWriter {
       log.producers.note(producerId, { ledMarker });
       return offset;
     });
+  }
+
+  #led(claim: PartitionClaim): Partition {
+    const found = this.#deps.lookup(claim);
+    if ('refusal' in found) throw new ApiError(found.refusal.error, found.refusal.detail);
+    return found.partition;
   }
 
   /** @param decide returns the offset of the marker to wait for, if there is one */
@@ -132,9 +151,7 @@ export class MarkerWriter {
     // refuses the append.
     const shard =
       claim.topic === GROUPS_TOPIC ? await this.#deps.groups.shardAt(claim.partition) : undefined;
-    const found = this.#deps.lookup(claim);
-    if ('refusal' in found) throw new ApiError(found.refusal.error, found.refusal.detail);
-    const { partition } = found;
+    const partition = this.#led(claim);
     const written = decide(partition, (marker) => {
       if (shard !== undefined) return shard.offsets.appendMarker(marker);
       const outcome = partition.append(buildTransactionMarker(marker), 'coordinator');

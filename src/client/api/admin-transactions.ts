@@ -93,8 +93,8 @@ export interface TransactionMethods {
   listOpenTransactions(options?: CallOptions): Promise<OpenTransactionList>;
 
   /**
-   * Aborts a transaction in one partition, past its coordinator. Use it only for one that no
-   * coordinator knows any more: if a coordinator commits it elsewhere, it is torn.
+   * Aborts a transaction in one partition, if no coordinator knows it any more. Otherwise it
+   * fails with POLICY_VIOLATION.
    */
   abortHangingTransaction(transaction: PartitionTransaction, options?: CallOptions): Promise<void>;
 }

@@ -51,6 +51,7 @@ test('a hanging transaction is aborted at its leader, also if the answer is lost
   await leaveOpen(1);
   await send([2], 'out');
   const [open] = (await run(admin.listOpenTransactions())).transactions;
+  await cluster.removeTopic('__transaction_state');
   lose('AbortHangingTransaction', 'answer');
   await run(admin.abortHangingTransaction(open));
   expect(await values()).toEqual([2]);
@@ -77,3 +78,21 @@ test('a deletion of all records takes those that were just committed', async () 
     expect([deleted!.error, await values()]).toEqual([undefined, []]);
   }
 });
+
+test.each([1, 2])(
+  'a live transaction is not aborted in one partition, on node %i',
+  async (node) => {
+    const { admin, run, leaveOpen, values, failure, cluster } = await transactionWorld(1, {
+      nodes: 2,
+    });
+    await cluster.move('out', 0, node);
+    const end = await leaveOpen(1);
+    const [open] = (await run(admin.listOpenTransactions())).transactions;
+    expect(await failure(admin.abortHangingTransaction(open))).toMatchObject({
+      code: 'POLICY_VIOLATION',
+      message: expect.stringContaining('would tear it'),
+    });
+    expect(await end(true)).toBe('committed');
+    expect(await values()).toEqual([1]);
+  },
+);

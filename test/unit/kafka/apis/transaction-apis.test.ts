@@ -194,8 +194,8 @@ test('a request that is refused closes no connection of the producer', async () 
   expect(await add(producer)).toEqual([]);
 });
 
-test('an operator can abort an open transaction in a partition, and not commit it', async () => {
-  const { scene, start, codes, send } = await open();
+test('an operator can abort only a hanging transaction in a partition, and not commit it', async () => {
+  const { world, scene, start, codes, send } = await open();
   const producer = await start();
   await send(producer, 12);
   const write = (more) =>
@@ -203,7 +203,9 @@ test('an operator can abort an open transaction in a partition, and not commit i
   expect(await write({ transactionResult: true })).toEqual([42]);
   expect(await write({ producerEpoch: 1 })).toEqual([47]);
   expect(await write({ name: 'none' })).toEqual([3]);
+  expect(await write({})).toEqual([44]);
   expect(scene.partition().readableEnd('read_committed')).toBe(0);
+  await world.run(world.useCases.deleteTopics([{ name: '__transaction_state' }], true, true));
   expect([await write({}), await write({})]).toEqual([[], []]);
   expect([scene.partition().readableEnd('read_committed'), await scene.values()]).toEqual([2, []]);
 });

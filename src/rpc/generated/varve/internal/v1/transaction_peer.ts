@@ -46,7 +46,19 @@ export interface WriteMarkersResponse {
   readonly markers: readonly WrittenMarker[];
 }
 
+export interface FindOwnerRequest {
+  readonly producerId: number;
+  readonly topicId: string;
+  readonly partition: number;
+}
+
+export interface FindOwnerResponse {
+  readonly transactionalId: string;
+  readonly searched: readonly number[];
+}
+
 export interface TransactionPeerService {
   enlist(request: EnlistRequest): Promise<EnlistResponse>;
   writeMarkers(request: WriteMarkersRequest): Promise<WriteMarkersResponse>;
+  findOwner(request: FindOwnerRequest): Promise<FindOwnerResponse>;
 }

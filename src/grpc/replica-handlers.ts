@@ -16,14 +16,17 @@ const NO_PROGRESS = { logStartOffset: 0, logEndOffset: 0, sizeBytes: 0, replicas
 
 /** The calls of `varve.v1.AdminService` that say where replicas are and which of them leads. */
 export const replicaTranslations: Translations<Pick<typeof adminMethods, ReplicaMethod>> = {
-  async reassignPartitions({ partitions, topics, drainedIds, validateOnly, isPlanned }, broker) {
+  async reassignPartitions(
+    { partitions, topics, drainedIds, validateOnly, isPlanned, force },
+    broker,
+  ) {
     const wanted = {
       partitions: partitions.map(({ replicaIds, ...each }) => ({ ...each, replicas: replicaIds })),
       topics,
       drained: drainedIds.map(nodeIdOf),
       ...(isPlanned && { isPlanned }),
     };
-    return toReassigned(await broker.reassignPartitions(wanted, validateOnly));
+    return toReassigned(await broker.reassignPartitions(wanted, validateOnly, force));
   },
   describeReplicas: ({ partitions }, broker) => ({
     partitions: partitions.map(({ topic, partition }) =>
@@ -41,5 +44,6 @@ export const replicaTranslations: Translations<Pick<typeof adminMethods, Replica
       .electLeaders({ partitions, isUnclean, ...(withoutWitness && { withoutWitness }) })
       .then(toElected),
   unregisterBroker: ({ nodeId }, broker) => broker.unregisterBroker(nodeIdOf(nodeId)).then(nothing),
-  replaceBroker: ({ nodeId }, broker) => broker.replaceBroker(nodeIdOf(nodeId)).then(nothing),
+  replaceBroker: ({ nodeId, force }, broker) =>
+    broker.replaceBroker(nodeIdOf(nodeId), force).then(nothing),
 };

@@ -4,6 +4,7 @@ import type { QueueDescription } from '../client/api/admin-queues.ts';
 import { readSetting, type Setting } from '../config/setting.ts';
 import { type Kept, keptBy } from '../log/retention-losses.ts';
 import { topicLogSettings as settings } from '../log/topic-config.ts';
+import { lossOfHeldReplicas } from '../model/confirmation.ts';
 import { retentionCovering } from '../model/deduplication.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
@@ -31,6 +32,9 @@ export const impactOfLoss = (text: string): Impact => ({
   deletes: true,
   needsConfirmation: true,
 });
+
+export const hasLoss = (impacts: readonly Impact[]): boolean =>
+  impacts.some(({ needsConfirmation }) => needsConfirmation);
 
 /** One replica of a partition. */
 export interface LogSize {
@@ -262,8 +266,7 @@ export const impactsOfEndingHolds = (
     const held = partitions.filter(
       ({ isHeld, replicaIds, isrIds }) => isHeld && replicaIds.includes(id) && !isrIds.includes(id),
     );
-    const text = `this gives up the held replica of ${nameList(held.map(partitionName))} on node ${id}, which may have the only copy of acknowledged records, and no cancel takes that back. If you need them, copy its files first`;
-    return held.length > 0 ? { text, deletes: true } : [];
+    return held.length > 0 ? impactOfLoss(lossOfHeldReplicas(held, id)) : [];
   });
 
 /** Whether the new settings let a leader serve without its witness. */

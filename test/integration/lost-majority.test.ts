@@ -48,7 +48,7 @@ test('a cluster that has lost its majority becomes three again, with its records
   await cluster.node(3).kill();
   await until('its log says what helps', () => cluster.node(3).log.includes(flag));
   expect((await rejoin('--yes')).code).toBe(0);
-  await admin.replaceBroker(2);
+  await admin.replaceBroker(2, { force: true });
   await cluster.start(2, 3);
   expect(readdirSync(cluster.dataDir(3))).toContainEqual(expect.stringMatching(/^t-3\..*-stray$/));
   for (const id of [2, 3]) await admin.addVoter(id);

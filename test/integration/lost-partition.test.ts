@@ -81,7 +81,7 @@ test('a partition whose only copy is gone is recreated, and its clients go on', 
   await reading;
   expect(read).toEqual(['a', 'b', 'c', 'd', 'last']);
 
-  await cluster.ask(2, 'broker', 'replace', '3');
+  await cluster.ask(2, 'broker', 'replace', '3', '--yes');
   await cluster.start(3);
   await until('all is well', async () => (await cluster.try(2, 'cluster', 'health')).code === 0);
   await producer.close();

@@ -188,7 +188,12 @@ export class ServerCluster {
   async replaceBroker(id: number, lostId: number): Promise<boolean> {
     const channel = this.#connect(id);
     try {
-      await call(channel, adminMethods.replaceBroker, { nodeId: lostId }, { timeoutMs: 10_000 });
+      await call(
+        channel,
+        adminMethods.replaceBroker,
+        { nodeId: lostId, force: true },
+        { timeoutMs: 10_000 },
+      );
       return true;
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;

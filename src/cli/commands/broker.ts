@@ -5,6 +5,7 @@ import { observer, STALE, stateOf } from '../../client/health/observed.ts';
 import { unfinishedUpgrade } from '../../model/features.ts';
 import { partitionName } from '../../model/ids.ts';
 import { drainImpacts, replacementImpacts } from '../../operations/assess-impact.ts';
+import { hasLoss } from '../../operations/impact.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { wholeNumber } from '../arguments/option-values.ts';
@@ -91,7 +92,7 @@ export function addBroker(program: Command, context: CommandContext): void {
     .argument('<NODE-ID...>', 'numbers of the nodes', nodeIds)
     .option('--no-wait', 'end when the moves have begun')
     .option('--dry-run', 'only show what would move')
-    .option('--yes', 'do not ask after a warning');
+    .option('--yes', 'give up held replicas, and do not ask after a warning');
   addAdminOptions(drain).action((drainedIds, options) =>
     withAdmin(context, options, async (admin, { signal }) => {
       const { wait, dryRun = false } = options;
@@ -100,13 +101,17 @@ export function addBroker(program: Command, context: CommandContext): void {
       const brokers = `broker ${drainedIds.join(', ')}`;
       // Validated first: if one partition has nowhere to go, none is moved.
       const planned = await outcomesOf(
-        admin.reassignPartitions(drained, { signal, validateOnly: true }),
+        admin.reassignPartitions(drained, { signal, validateOnly: true, force: true }),
       );
       throwIfAnyFailed(planned, errors);
       const impacts = await drainImpacts(askingOf(admin, context), planned, drainedIds);
       const warned = await warnOfImpact(impacts, options, context);
+      const force = options.yes || hasLoss(impacts);
       if (!dryRun)
-        throwIfAnyFailed(await outcomesOf(admin.reassignPartitions(drained, { signal })), errors);
+        throwIfAnyFailed(
+          await outcomesOf(admin.reassignPartitions(drained, { signal, force })),
+          errors,
+        );
       const isWaited = wait && !dryRun;
       const isOnThem = ({ replicaIds }: ListedPartition): boolean =>
         replicaIds.some((id) => drainedIds.includes(id));
@@ -151,13 +156,13 @@ export function addBroker(program: Command, context: CommandContext): void {
     .command('replace')
     .description('let a node begin again whose data directory is lost')
     .argument('<NODE-ID>', 'number of the node', wholeNumber(0))
-    .option('--yes', 'do not ask after a warning')
+    .option('--yes', 'give up held replicas, and do not ask after a warning')
     .addHelpText('after', REPLACE_HELP);
   addAdminOptions(replace).action((nodeId, options) =>
     withAdmin(context, options, async (admin, call) => {
       const impacts = await replacementImpacts(askingOf(admin, context), nodeId);
       const warned = await warnOfImpact(impacts, options, context);
-      await admin.replaceBroker(nodeId, call);
+      await admin.replaceBroker(nodeId, { ...call, force: options.yes || hasLoss(impacts) });
       return {
         json: { nodeId, ...warned },
         text: `node ${nodeId} can be started with an empty data directory now\n`,

@@ -3,7 +3,7 @@ import type { Admin } from '../../client/main.ts';
 import { endOfHoldText } from '../../client/warnings.ts';
 import { printable } from '../../model/printable.ts';
 import type { Asking } from '../../operations/assess-impact.ts';
-import type { Impact } from '../../operations/impact.ts';
+import { hasLoss, type Impact } from '../../operations/impact.ts';
 import type { CommandContext } from '../command-context.ts';
 import { askAtTerminal, confirm, type ImpactOptions } from './confirm.ts';
 
@@ -26,8 +26,7 @@ export async function warnOfImpact(
   if (impacts.length === 0) return {};
   const warnings = impacts.map(({ text }) => text);
   for (const text of warnings) context.errors.tell(`warning: ${printable(text)}\n`);
-  const isLoss = impacts.some(({ needsConfirmation }) => needsConfirmation);
-  if (!options.dryRun) await (isLoss ? confirm : askAtTerminal)(options, context);
+  if (!options.dryRun) await (hasLoss(impacts) ? confirm : askAtTerminal)(options, context);
   return { warnings };
 }
 

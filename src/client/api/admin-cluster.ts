@@ -1,4 +1,4 @@
-import type { CallOptions } from './calls.ts';
+import type { CallOptions, ForceOption } from './calls.ts';
 
 /** What a broker's version of Varve supports. */
 export interface SupportedLevel {
@@ -216,8 +216,9 @@ export interface ClusterMethods {
   /**
    * Gives up the data directory of a permanently lost broker, so that its node can start with an
    * empty one. Refused while the broker is in service, or has records that no other broker has.
+   * Giving up a held replica needs `force`.
    */
-  replaceBroker(nodeId: number, options?: CallOptions): Promise<void>;
+  replaceBroker(nodeId: number, options?: CallOptions & ForceOption): Promise<void>;
 
   /**
    * Irreversibly enables all features of the cluster's Varve version. Refused while an older broker

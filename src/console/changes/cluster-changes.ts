@@ -5,7 +5,7 @@ import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
 import { drainImpacts, replacementImpacts } from '../../operations/assess-impact.ts';
 import { planBrokerSettings } from '../../operations/broker-plan.ts';
-import type { Impact } from '../../operations/impact.ts';
+import { hasLoss, type Impact } from '../../operations/impact.ts';
 import { withUnit } from '../../operations/setting-text.ts';
 import type { TopicOutcome } from '../../operations/topic-plan.ts';
 import type { ClusterChange } from '../api.ts';
@@ -85,12 +85,18 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
     apply: () => admin.unregisterBroker(nodeId).then(() => `Removed broker ${nodeId}.`),
   })),
 
-  replaceBroker: change({ nodeId }, async ({ nodeId }, { admin, asking }) => ({
-    summary: `Gives up the data directory of broker ${nodeId}, so that it can start with an empty one.`,
-    ...warningsOf(await replacementImpacts(asking, nodeId), `broker ${nodeId}`),
-    typed: `broker ${nodeId}`,
-    apply: () => admin.replaceBroker(nodeId).then(() => `Node ${nodeId} can start empty now.`),
-  })),
+  replaceBroker: change({ nodeId }, async ({ nodeId }, { admin, asking }) => {
+    const impacts = await replacementImpacts(asking, nodeId);
+    return {
+      summary: `Gives up the data directory of broker ${nodeId}, so that it can start with an empty one.`,
+      ...warningsOf(impacts, `broker ${nodeId}`),
+      typed: `broker ${nodeId}`,
+      apply: () =>
+        admin
+          .replaceBroker(nodeId, { force: hasLoss(impacts) })
+          .then(() => `Node ${nodeId} can start empty now.`),
+    };
+  }),
 
   addVoter: change({ nodeId }, ({ nodeId }, { admin }) => ({
     summary: `Makes node ${nodeId} a voter of the quorum.`,
@@ -123,9 +129,11 @@ export async function planMoves(
   request: ReassignmentRequest,
   summary: string,
 ): Promise<Plan> {
-  const moves = await admin.reassignPartitions(request, DRY_RUN);
+  const moves = await admin.reassignPartitions(request, { ...DRY_RUN, force: true });
   const impacts = await drainImpacts(asking, moves, request.drainedIds ?? []);
-  return planOfMoves(summary, moves, impacts, () => admin.reassignPartitions(request));
+  return planOfMoves(summary, moves, impacts, () =>
+    admin.reassignPartitions(request, { force: hasLoss(impacts) }),
+  );
 }
 
 export const planOfMoves = (

@@ -81,7 +81,9 @@ export async function loseDisk({ cluster, client }: Site, id: number): Promise<v
   await cluster.node(id).kill();
   const disk = cluster.dataDir(id);
   for (const name of readdirSync(disk)) rmSync(`${disk}/${name}`, { recursive: true });
-  await until(`node ${id} is replaced`, () => succeeds(client.admin().replaceBroker(id)));
+  await until(`node ${id} is replaced`, () =>
+    succeeds(client.admin().replaceBroker(id, { force: true })),
+  );
 }
 
 /** Kills all nodes, and starts them with their clocks so far ahead. */

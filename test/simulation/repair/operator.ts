@@ -116,9 +116,11 @@ async function carryOut(admin: Admin, [noun, verb, ...words]: readonly string[])
   };
   switch (`${noun} ${verb}`) {
     case 'broker replace':
-      return await admin.replaceBroker(ids[0]!, CALL);
+      return await admin.replaceBroker(ids[0]!, { ...CALL, force: true });
     case 'broker drain':
-      return check(await outcomesOf(admin.reassignPartitions({ drainedIds: ids }, CALL)));
+      return check(
+        await outcomesOf(admin.reassignPartitions({ drainedIds: ids }, { ...CALL, force: true })),
+      );
     case 'broker remove':
       return await admin.unregisterBroker(ids[0]!, CALL);
     case 'quorum add-voter':

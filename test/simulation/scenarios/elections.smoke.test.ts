@@ -322,7 +322,7 @@ test('a drain sets the files of a stopped replica aside', async () => {
   for (const rollBack of rollBacks) rollBack();
   await start(1, 2);
   await start(3);
-  await cluster.run(admin.reassignPartitions({ drainedIds: [3] }));
+  await cluster.run(admin.reassignPartitions({ drainedIds: [3] }, { force: true }));
   await settle();
   expect([...folder(3).entries.keys()]).toContainEqual(expect.stringMatching(/^t-0.*-stray$/));
 });

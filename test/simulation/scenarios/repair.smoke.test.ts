@@ -343,14 +343,23 @@ test('a slow drain of a replica that conflicts warns, and ends', async () => {
   for (let count = 0; count < 3; count++) await world.send('x'.repeat(200_000));
   await world.start(2);
   await world.cli('config set reassignment.throttled.rate=50KiB');
-  expect((await world.cli('broker drain 2 --no-wait')).stderr).toContain('held replica of t-0');
+  expect((await world.cli('broker drain 2 --no-wait --yes')).stderr).toContain(
+    'held replica of t-0',
+  );
   await world.cluster.pass(60_000);
   expect(world.replica(2)).toBeUndefined();
 });
 
-test('the replacement of a held node warns, and ends the hold', async () => {
+test('the replacement of a held node needs a confirmation, and ends the hold', async () => {
   const world = await waitingForWitness();
   await world.goOn();
-  const { stderr } = await world.cli('broker replace 2');
+  const { admin, cluster } = world;
+  for (const call of [
+    () => admin.replaceBroker(2),
+    () => admin.reassignPartitions({ drainedIds: [2] }),
+  ])
+    await expect(cluster.run<unknown>(call())).rejects.toMatchObject({ reason: 'unconfirmed' });
+  expect([(await world.cli('broker replace 2')).code, world.heldFor()]).toEqual([4, [2]]);
+  const { stderr } = await world.cli('broker replace 2 --yes');
   expect([stderr, world.heldFor()]).toEqual([expect.stringContaining('held replica of t-0'), []]);
 });

@@ -179,7 +179,7 @@ test('the quorum is told with roles, and changed by node', async () => {
     ['RemoveVoter', { nodeId: 1, force: false }],
     ['RemoveVoter', { nodeId: 1, force: true }],
     ['TransferLeadership', { nodeId: 2 }],
-    ['ReplaceBroker', { nodeId: 3 }],
+    ['ReplaceBroker', { nodeId: 3, force: false }],
   ]);
   expect(calls[3]!.options).toEqual({ timeoutMs: 5, signal: undefined });
   for (const wrong of [-1, 1.5, Number.NaN]) {

@@ -555,6 +555,7 @@ export interface TransferLeadershipResponse {
 
 export interface ReplaceBrokerRequest {
   readonly nodeId: number;
+  readonly force?: boolean | undefined;
 }
 
 export interface ReplaceBrokerResponse {
@@ -597,6 +598,7 @@ export interface ReassignPartitionsRequest {
   readonly drainedIds: readonly number[];
   readonly validateOnly: boolean;
   readonly isPlanned?: boolean | undefined;
+  readonly force?: boolean | undefined;
 }
 
 export interface Reassignment {

@@ -302,16 +302,13 @@ export class Projection<State> implements api.Projection<State> {
     }
   }
 
-  /**
-   * After a rollback the state may include a topic that is no longer read. One that shares no topic
-   * with this projection belongs to another, and the replay refuses it.
-   */
+  /** After a rollback, or a move to the copy of a store, the state is of other topics. */
   #canResume(checkpoint: Checkpoint | undefined): boolean {
-    if (checkpoint?.version !== this.#options.version) return false;
-    const areRead = (checkpoint ? checkpointsOf(checkpoint) : []).map(({ topic }) =>
-      this.#deps.topics.includes(topic),
+    const saved = checkpoint === undefined ? [] : checkpointsOf(checkpoint);
+    return (
+      checkpoint?.version === this.#options.version &&
+      saved.every(({ topic }) => this.#deps.topics.includes(topic))
     );
-    return !(areRead.includes(true) && areRead.includes(false));
   }
 
   #fresh(): { readonly state: State } | undefined {

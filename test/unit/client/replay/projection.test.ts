@@ -331,18 +331,17 @@ test('a first start tells of retention, and a rebuild after it keeps what was sa
   expect([saves.at(-1).state, db.rows.length]).toEqual([3, 3]);
 });
 
-test('a rollback rebuilds a state that has one topic more, and never that of another projection', async () => {
-  const { client, cluster, send, run, failure } = await groupWorld(1, NO_RETENTION);
-  for (const name of ['u', 'v']) await cluster.addTopic(name);
+test('a state is rebuilt if it includes a topic that is no longer read', async () => {
+  const { client, cluster, send, run } = await groupWorld(1, NO_RETENTION);
+  await cluster.addTopic('u');
   await send([1, 2]);
   await cluster.fill('u', 0, 3);
   const saves = [];
   const store = { load: async () => saves.at(-1), save: async (next) => void saves.push(next) };
   const start = (topics) => client.projection(topics, { store, initial: 0, apply: (n) => n + 1 });
-  for (const each of [['t'], ['t', 'u'], ['t']].values().map(start))
+  for (const each of [['t'], ['t', 'u'], ['t'], ['u']].values().map(start))
     await run(each.caughtUp.then(() => each.close()));
-  expect(saves.map(({ state }) => state)).toEqual([2, 5, 2]);
-  expect((await failure(start(['v']).caughtUp)).message).toContain('belongs to topic t');
+  expect(saves.map(({ state }) => state)).toEqual([2, 5, 2, 3]);
 });
 
 test('a projection saves that it has passed an aborted transaction', async () => {

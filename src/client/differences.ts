@@ -64,17 +64,17 @@ export function lostInJson(value: unknown, depth = 0): Loss | undefined {
 const hasOnlyPublicFields = (instance: object): instance is Record<string, unknown> =>
   hasFields(instance) &&
   Object.keys(instance).length > 0 &&
-  !setsPrivateFields(instance.constructor);
+  !usesPrivateFields(instance.constructor);
 
 const checkedClasses = new WeakMap<object, boolean>();
 
 /** Only the source text of a class shows its private fields. */
-function setsPrivateFields(type: unknown): boolean {
+function usesPrivateFields(type: unknown): boolean {
   if (typeof type !== 'function') return false;
   if (!checkedClasses.has(type))
     checkedClasses.set(
       type,
-      /\bthis\.#[\w$]+ ?=(?!=)/.test(`${type}`) || setsPrivateFields(Object.getPrototypeOf(type)),
+      /\bthis\.#[\w$]+(?![\w$(])/.test(`${type}`) || usesPrivateFields(Object.getPrototypeOf(type)),
     );
   return checkedClasses.get(type)!;
 }

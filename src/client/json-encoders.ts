@@ -1,9 +1,11 @@
+import { types } from 'node:util';
 import type { JsonOptions } from './api/serialization.ts';
 import type { StandardSchemaProps, StandardSchemaResult } from './api/standard-schema.ts';
 import {
   type Difference,
   differences,
   hasFields,
+  isPlain,
   isSamePlainJson,
   kindOf,
   lostInJson,
@@ -40,9 +42,8 @@ function tryJson(value: unknown, what: string): Attempt {
 export type Store = JsonOptions['store'] | 'inherited';
 
 /**
- * By default it stores the schema's output. If that does not read back, it stores the input of a
- * schema that only parses, such as one that makes a BigInt of a string. The input of any other
- * transform may be a secret that it hashes, or a value that it has transformed before.
+ * By default it stores the schema's output, or fails. The input may have a secret that the schema
+ * hashes or masks, or a value that it has transformed before.
  *
  * A key is stored as it was given, as its bytes decide its partition and its history.
  */
@@ -91,7 +92,7 @@ export function schemaEncoder(
     if (change !== undefined)
       return `JSON turns ${what}${change.place} from ${kindOf(change.was)} into ${kindOf(change.is)}, so let the schema read that, as \`z.coerce.date()\` does for a Date`;
     return isOutput && (store === 'output' || isSamePlainJson(stored, parsed))
-      ? "it must accept its own output; or give `store: 'input'`"
+      ? 'it must accept its own output'
       : 'JSON leaves out a field that is undefined, so make it optional, or give null';
   };
 
@@ -105,25 +106,43 @@ export function schemaEncoder(
     // The usual case: a reader's schema gets exactly what this one has just left as it was.
     if (isSamePlainJson(value, output)) return JSON.stringify(value);
     if (store === 'input') return orThrow(readable(value, output));
-    const isGivenKept = what === 'key' || (store === 'inherited' && dropsFields(value, output));
-    const ofOutput = isGivenKept ? undefined : readable(output, output);
-    if (typeof ofOutput === 'string') return ofOutput;
-    const obstacle = differences(value, output).find((change) => !isHarmless(change));
+    if (what !== 'key' && !(store === 'inherited' && dropsFields(value, output))) {
+      const ofOutput = readable(output, output);
+      if (typeof ofOutput === 'string') return ofOutput;
+      const unparsed = readable(withGivenForms(value, output), output);
+      if (typeof unparsed === 'string') return unparsed;
+      throw failure(`the output of the schema cannot be stored: ${ofOutput.message}; ${WAYS_OUT}`);
+    }
+    const obstacle = differences(value, output).find((change) =>
+      what === 'key' ? isDroppedOrFilledIn(change) : change.is !== undefined,
+    );
     if (obstacle === undefined) return orThrow(readable(value, output));
-    const why = ofOutput?.message ?? `this ${what} is stored as it is given`;
     throw failure(
-      `the schema ${changeOf(obstacle)} ${what}${obstacle.place}, but its output cannot be stored (${why}); give what the schema keeps, or choose with \`json(schema, { store })\``,
+      `the schema ${changeOf(obstacle)} ${what}${obstacle.place}, but this ${what} is stored as it is given; give what the schema keeps, or choose with \`json(schema, { store })\``,
     );
   };
-
-  /** Whether the input may be stored, although each reader's schema changes it so. */
-  function isHarmless({ was, is }: Difference): boolean {
-    if (is === undefined) return store === 'inherited' && what !== 'key';
-    // Any default counts: one from the clock looks constant while a value is checked.
-    if (was === undefined || was === null || hidesFields(was, is)) return false;
-    return what === 'key' || kindOf(was) !== kindOf(is);
-  }
 }
+
+const WAYS_OUT =
+  "transform the value before the write, or let each reader do so with `json(schema, { store: 'input' })`";
+
+/** The output, with the texts and numbers from which its BigInts, Dates and numbers were parsed. */
+function withGivenForms(given: unknown, output: unknown): unknown {
+  if (typeof output === 'bigint' || types.isDate(output))
+    return typeof given === 'string' || typeof given === 'number' ? given : output;
+  if (given === output) return output;
+  if (typeof given === 'string' && Number(given) === output) return given;
+  if (Array.isArray(given) && Array.isArray(output))
+    return output.map((item, at) => withGivenForms(given[at], item));
+  if (!hasFields(given) || !hasFields(output) || !isPlain(output)) return output;
+  return Object.fromEntries(
+    Object.entries(output).map(([name, field]) => [name, withGivenForms(given[name], field)]),
+  );
+}
+
+/** Any default counts: one from the clock looks constant while a value is checked. */
+const isDroppedOrFilledIn = ({ was, is }: Difference): boolean =>
+  is === undefined || was === undefined || was === null || hidesFields(was, is);
 
 export const dropsFields = (input: unknown, output: unknown): boolean =>
   !isSamePlainJson(input, output) && differences(input, output).some(({ is }) => is === undefined);

@@ -107,7 +107,7 @@ test('a schema that changes its input in place is applied once', () => {
   };
   const schema = v.pipe(v.any(), v.transform(toCents));
   const order = { items: [{ price: 2 }] };
-  expect(() => encoderOf(schema, 'value')(order)).toThrow('replaces value.items[].price');
+  expect(() => encoderOf(schema, 'value')(order)).toThrow('value.items[].price is read back');
   const read = decoderOf(
     schema,
     'value',

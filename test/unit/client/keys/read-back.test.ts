@@ -41,31 +41,24 @@ test('a default is stored and a dropped field is not, unless the input is asked 
   expect(await values(store.read('k'))).toEqual([{ cents: 5, receipt: expect.any(String) }, given]);
 });
 
-test('the input of a parser is stored, unless the schema drops or fills in a part of it', () => {
-  const cents = z.string().transform(BigInt);
-  const stored = (schema, value) => Buffer.from(encoderOf(schema, 'value')(value)).toString();
-  expect(stored(z.object({ cents }), { cents: '5' })).toBe('{"cents":"5"}');
-  expect(() => stored(z.object({ cents }), { cents: '5', card: '4242' })).toThrow(
-    'drops value.card',
-  );
-  expect(() => stored(Payment.extend({ cents }), { cents: '5' })).toThrow('fills in value.receipt');
-  const amount = z.object({ cents }).transform((payment) => payment.cents);
-  expect(() => stored(amount, { cents: '5', card: '4242' })).toThrow('replaces value');
+test('a BigInt or a Date is stored in the form that was given, beside the rest of the output', () => {
+  const schema = z.object({
+    cents: z.string().transform(BigInt),
+    days: z.array(z.number().transform((ms) => new Date(ms))),
+    name: z.string().trim(),
+  });
+  const given = { cents: '5', days: [7], name: 'Ann ', card: '4242' };
+  expect(`${encoderOf(schema, 'value')(given)}`).toBe('{"cents":"5","days":[7],"name":"Ann"}');
 });
 
-test('a secret that the schema hashes is not stored, nor an amount that it has converted', () => {
-  const write = (field, given) => () => encoderOf(z.object({ field }), 'value')({ field: given });
-  const hashed = z
-    .string()
-    .max(8)
-    .transform((text) => hash('sha256', text));
-  expect(write(hashed, 'secret')).toThrow('replaces value.field');
-  expect(
-    write(
-      z.number().transform((euros) => euros * 100),
-      1250,
-    ),
-  ).toThrow('replaces value.field');
+test.each([
+  ['a hash', z.string().transform((text) => hash('sha256', text)), 'secret'],
+  ['a digest', z.string().transform((text) => hash('sha256', text, 'buffer')), 'secret'],
+  ['a mask', z.string().transform((card) => ({ last: card.slice(-4) })), '42421234'],
+  ['nothing', z.string().transform(() => null), 'secret'],
+  ['another amount', z.number().transform((euros) => euros * 100), 1250],
+])('what a schema turns into %s is not stored', (_, field, given) => {
+  expect(() => encoderOf(z.object({ field }), 'value')({ field: given })).toThrow("store: 'input'");
 });
 
 test('a pipeline checks its results with the schema of its input, and drops no field', async () => {
@@ -165,7 +158,7 @@ test.for(['json', z.any()])(
   'a Date, an instance and `toJSON` are stored as JSON has them: %#',
   async (serialization) => {
     const { client, run, values, store, warnings } = await keysWorld();
-    const point = Object.assign(new Sealed(), { x: 1 });
+    const point = Object.assign(new (class Point {})(), { x: 1 });
     const value = { at: new Date(0), none: undefined, url: new URL('http://a/'), point };
     await run(client.eventStore('e', { value: serialization }).append('k', [value], ANY));
     expect(await values(store.read('k'))).toEqual([

@@ -38,8 +38,15 @@ export const predates = ({ markerEpoch, lastEpoch }: MarkedEnd, uncleanEpoch: nu
 /**
  * Whether a log may be the last copy of records that an operator's unclean election, or a recovery,
  * has gone on without. A topic that enables such elections has chosen to lose them.
+ *
+ * @param agreedEpoch see `FollowerRole`
  */
-export function mayBeLastCopy(log: Log, uncleanEpoch: number): boolean {
+export function mayBeLastCopy(
+  log: Log,
+  uncleanEpoch: number,
+  agreedEpoch: number = NO_LEADER_EPOCH,
+): boolean {
+  if (agreedEpoch >= uncleanEpoch) return false;
   const { durability, uncleanLeaderElection } = log.config;
   const end = markedEndOf(log);
   return (

@@ -130,6 +130,7 @@ export class FollowedPartition {
 
   #learnBounds({ highWatermark, logStartOffset, markerOffset, harmlessCount }: ReplicaPush): void {
     this.partition.follower.conflict = undefined;
+    this.partition.follower.agreedEpoch = this.leaderEpoch;
     this.partition.follower.learnHighWatermark(highWatermark);
     this.#leaderLogStart = logStartOffset;
     this.#leaderHarmlessFrom = logStartOffset - harmlessCount;
@@ -234,7 +235,8 @@ export class FollowedPartition {
       target ?? (divergence.epoch === NO_LEADER_EPOCH ? divergence.endOffset : fields.from);
     if (
       isConflict ||
-      (lostFrom < log.logEndOffset && mayBeLastCopy(log, partition.follower.protectedFrom))
+      (lostFrom < log.logEndOffset &&
+        mayBeLastCopy(log, partition.follower.protectedFrom, partition.follower.agreedEpoch))
     ) {
       this.#isOver = true;
       log.markAsStray();

@@ -34,6 +34,8 @@ export class FollowerRole {
    * a follower hears of that last, and the leader has gone on without comparing logs with this one.
    */
   keepsTail = false;
+  /** The newest leader epoch whose leader has found this log to be a prefix of its own. */
+  agreedEpoch: LeaderEpoch = NO_LEADER_EPOCH;
   /** The safe records that the leader lacks. The replica keeps them, and does not follow. */
   conflict: { readonly from: Offset; readonly to: Offset } | undefined;
   /** Called when more of the log is flushed, or its start has risen. */

@@ -3,7 +3,10 @@ import { type MetadataImage, metadataLevel } from '../metadata/image.ts';
 import { SECOND_CLOCK_LEVEL } from '../model/features.ts';
 import { type Now, OtherClocks } from '../model/other-clocks.ts';
 
-/** The time by which a broker may delete what has expired. */
+/**
+ * The true time lies between a broker's own clock and that of the others, if one of them is right. So
+ * a period begins at the later of the two, and has ended when both say so.
+ */
 export class ClusterTime {
   readonly #clock: Clock;
   readonly #image: () => MetadataImage;
@@ -21,10 +24,18 @@ export class ClusterTime {
 
   /** Null while no other node has confirmed a time. */
   confirmedMs(): number | null {
-    const now = this.#now();
-    if (this.#isAlone) return now.wallMs;
-    const mayHaveNoReadings = metadataLevel(this.#image()) < SECOND_CLOCK_LEVEL;
-    return this.#others.reachedMs(now) ?? (mayHaveNoReadings ? now.wallMs : null);
+    const [ownMs, othersMs] = [this.#clock.wallMs(), this.#othersMs()];
+    if (othersMs !== undefined) return Math.min(ownMs, othersMs);
+    return this.#isAlone || metadataLevel(this.#image()) < SECOND_CLOCK_LEVEL ? ownMs : null;
+  }
+
+  // Hot path: called for each append.
+  latestMs(): number {
+    return Math.max(this.#clock.wallMs(), this.#othersMs() ?? 0);
+  }
+
+  #othersMs(): number | undefined {
+    return this.#isAlone ? undefined : this.#others.medianMs(this.#clock.monotonicMs());
   }
 
   /** See `OtherClocks.errorMs`. */

@@ -37,6 +37,14 @@ export function withArrival(arrivals: Arrivals, { fromOffset, timeMs }: Arrival)
   ]);
 }
 
+/** Lowers the times that a wrong clock has put after `latestMs`. */
+export function arrivalsBy(arrivals: Arrivals, latestMs: number): Arrivals {
+  const at = arrivals.findIndex(({ timeMs }) => timeMs > latestMs + MAX_PRECISION_MS);
+  return at < 0
+    ? arrivals
+    : withArrival(arrivals.slice(0, at), { ...arrivals[at]!, timeMs: latestMs });
+}
+
 /** Without those that concern only records before `startOffset`. */
 export const arrivalsFrom = (arrivals: Arrivals, startOffset: number): Arrivals =>
   arrivals.filter((_, at) => (arrivals[at + 1]?.fromOffset ?? Infinity) > startOffset);

@@ -34,6 +34,8 @@ export interface LogShared {
   readonly keyWork: KeyWork;
   readonly scratch: ScratchFiles;
   readonly clock: Clock;
+  /** The time of an arrival. It is later than the clock's if other nodes say so. */
+  latestMs(): number;
   readonly timers: Timers;
   readonly random: Random;
   readonly files: FileSystem;

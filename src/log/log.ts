@@ -13,7 +13,7 @@ import {
   type TopicPartition,
 } from '../model/ids.ts';
 import type { Refused } from '../model/refusal.ts';
-import type { Arrivals } from './arrivals.ts';
+import { type Arrivals, arrivalsBy } from './arrivals.ts';
 import {
   type CleaningContext,
   CompactionPass,
@@ -146,15 +146,16 @@ export class Log {
   }
 
   set arrivals(arrivals: Arrivals) {
-    if (arrivals.length + this.#state.arrivals.length === 0) return;
+    const known = this.#state.arrivals;
+    if (arrivals === known || arrivals.length + known.length === 0) return;
     this.#state.arrivals = arrivals;
     if (this.#state.durable !== null) this.#shared.checkpoints.changed(this.writer);
   }
 
   /** Lets retention count from now for all records, as they have come back. */
   arriveAnew(): void {
-    this.#state.arrive(0, this.#shared.clock.wallMs());
-    this.arrivals = this.#state.arrivals;
+    this.#state.arrive(0, this.#shared.latestMs());
+    if (this.#state.durable !== null) this.#shared.checkpoints.changed(this.writer);
   }
 
   /** The first offset of the log. */
@@ -533,7 +534,10 @@ export class Log {
    */
   async applyRetention(nowMs: number | null, highWatermark: Offset): Promise<void> {
     if (this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null) return;
-    if (nowMs !== null) this.#state.derived.expire(nowMs);
+    if (nowMs !== null) {
+      this.#state.derived.expire(nowMs);
+      this.arrivals = arrivalsBy(this.arrivals, this.#shared.latestMs());
+    }
     if (this.#state.derived.wantsSnapshot) this.writer.snapshotSoon();
     if (this.isEvicted(this.logStartOffset)) this.#shared.remote.checkRetention(this, nowMs);
     await this.writer.run(async () => {

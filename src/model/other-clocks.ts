@@ -38,10 +38,10 @@ export class OtherClocks {
       this.#offsets = clocksMs.map((wallMs) => wallMs - monotonicMs).sort((a, b) => a - b);
   }
 
-  /** A time that the own clock and half of the others have reached; undefined if it knows none. */
-  reachedMs({ wallMs, monotonicMs }: Now): number | undefined {
+  /** The time that half of the others have reached; undefined if it knows no clock. */
+  medianMs(monotonicMs: number): number | undefined {
     const median = this.#offsets[this.#offsets.length >> 1];
-    return median === undefined ? undefined : Math.min(wallMs, Math.floor(median + monotonicMs));
+    return median === undefined ? undefined : Math.floor(median + monotonicMs);
   }
 
   /** How far the own clock is ahead, if it disagrees with most others. Negative if it is behind. */

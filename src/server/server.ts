@@ -323,6 +323,7 @@ export class Server {
       describe: (partition, topicId) => describeLog(image, partition, topicId, topicDefaults),
       highWatermark: (log) => this.#broker?.deletableBelow(log) ?? log.logStartOffset,
       confirmedMs: () => this.#broker?.services.clusterTime.confirmedMs() ?? null,
+      latestMs: () => this.#broker?.services.clusterTime.latestMs(),
       // Before the broker has the metadata, nobody knows of the queues.
       compactableBelow: (log) => this.#broker?.services.queues.compactionHolds.heldFrom(log) ?? 0,
       onFailure: (error) => this.#fail(error),

@@ -171,7 +171,7 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
     consequences: changedSnapshots,
     async run(context, choices, purge, force = false) {
       const { deletedRetentionMs: keptMs } = context.config;
-      const deletedAtMs = Math.floor(context.clock.wallMs());
+      const deletedAtMs = Math.floor(context.clusterTime.latestMs());
       const kept =
         purge || keptMs === 0
           ? undefined

@@ -131,9 +131,10 @@ export class LogAppender {
     const closed = checkWriter(batches, config, origin) ?? this.#checkMemory(batches, origin);
     if (closed !== null) return { ok: false, ...closed };
     const baseOffset = state.logEndOffset;
-    const lateBeforeMs = nowMs - precisionOf(config.retentionMs);
+    const arrivalMs = this.#shared.latestMs();
+    const lateBeforeMs = arrivalMs - precisionOf(config.retentionMs);
     if (batches.some(({ maxTimestamp }) => maxTimestamp < lateBeforeMs))
-      state.arrive(baseOffset, nowMs);
+      state.arrive(baseOffset, arrivalMs);
     if (this.#mustRoll(appending)) this.closeActive();
     let at = baseOffset;
     for (const batch of batches) {

@@ -41,6 +41,8 @@ export interface Entry {
   state: 'scheduled' | 'stored' | 'erased' | 'replaced' | 'aborted' | 'cancelled';
   /** When it was stored, or is due. */
   timeMs: number;
+  /** When a restore or an undelete last brought it back. */
+  returnedMs?: number;
   /** Set for an erase marker: its partition is that of its key. */
   markerOffset?: number;
   erasedBy?: Entry;
@@ -174,8 +176,14 @@ export class Model {
       .filter(({ state, isExpired }) => state === 'stored' && !isExpired);
   }
 
-  isOld({ topic, state, timeMs }: Entry): boolean {
-    return topic.name === ORDERS && state === 'stored' && this.nowMs() - timeMs > RETENTION_MS;
+  isOld({ topic, state, timeMs, returnedMs = 0 }: Entry): boolean {
+    const ageMs = this.nowMs() - Math.max(timeMs, returnedMs);
+    return topic.name === ORDERS && state === 'stored' && ageMs > RETENTION_MS;
+  }
+
+  /** Retention counts anew for all that a restore or an undelete brings back. */
+  bringBack({ entries }: Topic): void {
+    for (const entry of entries) entry.returnedMs = this.nowMs();
   }
 
   isHeld(entry: Entry): boolean {

@@ -98,6 +98,7 @@ export async function undelete(company: Company, topic: Topic): Promise<void> {
   const other = company.model.live(topic.name);
   if (other !== undefined) await remove(company, other);
   company.reach('undelete', topic.entries);
+  company.model.bringBack(topic);
   topic.state = 'live';
   await undeleteId(company, topic);
 }
@@ -159,6 +160,8 @@ export async function restore(company: Company, topic: Topic): Promise<void> {
   await untilGroupsAreEmpty(company);
   await company.change('operator', (client) => createBackup(partsOf(client)));
   await deleteName(company, name, false);
+  company.model.age();
+  company.model.bringBack(topic);
   await company.change(
     'operator',
     (client) => restoreBackup(partsOf(client), { topic: name }),

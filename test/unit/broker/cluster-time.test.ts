@@ -44,6 +44,22 @@ test('one clock that is behind holds no retention up', async () => {
   expect(await wrongClocks()).toEqual([expect.stringMatching('node 1 is 8 days behind')]);
 });
 
+test.each([3650, -30])(
+  'a record that a leader %i days off has taken stays for its retention',
+  async (days) => {
+    const { client, cluster, env, run, pass, jump, count } = await withRecords(3, 2);
+    jump(2, days * DAY_MS);
+    await pass(5_000);
+    await cluster.deleteRecords('t', 0, 3);
+    const timestampMs = env.clock.wallMs() - 40 * DAY_MS;
+    await run(client.producer().send({ topic: 't', value: 'x', timestampMs }));
+    jump(2, -days * DAY_MS);
+    expect(await count()).toBe(1);
+    for (const id of [1, 2, 3]) jump(id, 8 * DAY_MS);
+    expect(await count()).toBe(0);
+  },
+);
+
 test('a node that starts alone waits for a second clock, unless it is the only node', async () => {
   for (const [nodes, left] of [
     [2, 3],
@@ -60,8 +76,10 @@ test('a node that starts alone waits for a second clock, unless it is the only n
 
 test('the wrong clock of the controller purges no deleted topic', async () => {
   const { client, run, pass, jump } = await withRecords(2, 2);
+  jump(1, -30 * DAY_MS);
+  await pass(5_000);
   await run(client.admin().deleteTopic('t'));
-  jump(1, 30 * DAY_MS);
+  jump(1, 60 * DAY_MS);
   await pass(120_000);
   expect(await run(client.admin().listDeletedTopics())).toHaveLength(1);
   jump(2, 30 * DAY_MS);

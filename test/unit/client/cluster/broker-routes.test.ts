@@ -132,6 +132,8 @@ test('rights, quotas and the end of a login hold at the node behind', async () =
     ({ leaderId }) => leaderId === 1,
   )!;
   await world.user('ann', { consumer: 't' });
+  // The node behind the balancer learns of her later than the one that `user` logs in at.
+  await world.pass(500);
   const { client } = await outside(world, { auth: passwordOf('ann') });
   const record = { topic: 't', partition, value: 'x'.repeat(100_000) };
   expect(await failure(client.producer({ idempotent: false }).send(record))).toMatchObject({

@@ -29,12 +29,10 @@ test('while one waits for room, the next waits behind it however small it is', a
   wire.onProduce = () => ({ delayMs: 5 });
   const producer = client.producer({ bufferBytes: 2000, batchBytes: 1024 });
   await run(producer.send({ topic: 'orders', value: 'first' }));
-  const order: string[] = [];
-  const sends = [big, big, big, big, new Uint8Array(1)].map((value, i) =>
-    producer.send({ topic: 'orders', value }).then(() => order.push(String(i))),
+  const sends = [big, big, big, big, new Uint8Array(1)].map((value) =>
+    producer.send({ topic: 'orders', value }),
   );
-  await run(Promise.all(sends));
-  expect(order).toEqual(['0', '1', '2', '3', '4']);
+  expect((await run(Promise.all(sends))).map(({ offset }) => offset)).toEqual([1, 2, 3, 4, 5]);
 });
 
 test('a record that is given up while it waits for room is not sent', async () => {

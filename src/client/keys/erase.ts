@@ -30,6 +30,12 @@ export function callingJobOf(topic: string, { bytes }: Key): CallingJob | undefi
   return undefined;
 }
 
+/** A leader of 0.5.0 gives no reason, so its text has to tell. */
+const hasJobs = (error: unknown): boolean =>
+  VarveError.is(error) &&
+  error.code === 'POLICY_VIOLATION' &&
+  (error.reason === UNFINISHED_JOBS.reason || error.message.includes('key has unfinished jobs'));
+
 /** Holds no key while it waits, as the jobs may have to append to it. */
 async function appendMarker(
   topic: KeyedTopic,
@@ -44,8 +50,7 @@ async function appendMarker(
     try {
       return await Append.run(topic, [{ ...change, values: [undefined] }], marking);
     } catch (error) {
-      const hasJobs = VarveError.is(error) && error.reason === UNFINISHED_JOBS.reason;
-      if (!hasJobs || clock.monotonicMs() + pauseMs >= endMs) throw error;
+      if (!hasJobs(error) || clock.monotonicMs() + pauseMs >= endMs) throw error;
     }
     await delay(pauseMs, timers, call.signal);
   }

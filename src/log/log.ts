@@ -13,6 +13,7 @@ import {
   type TopicPartition,
 } from '../model/ids.ts';
 import type { Refused } from '../model/refusal.ts';
+import type { BatchView } from '../records/batch-view.ts';
 import { type Arrivals, arrivalsBy } from './arrivals.ts';
 import {
   type CleaningContext,
@@ -216,6 +217,11 @@ export class Log {
 
   producer(id: ProducerId): KnownProducer | undefined {
     return this.#state.producers.table.get(id);
+  }
+
+  /** Whether an append that begins with this batch would be a repeat, or fail for its sequence. */
+  skips(batch: BatchView): boolean {
+    return this.#state.producers.check(batch) !== null;
   }
 
   hasProducer(id: ProducerId): boolean {

@@ -235,11 +235,13 @@ export class Produce {
       next();
       return;
     }
-    const isTransactional = (options.transaction && firstOfProducer(records))?.isTransactional;
+    const first = firstOfProducer(records);
+    const isTransactional = options.transaction && first?.isTransactional;
     const { refusal, wait, onFinished } = policy(partition, records, isTransactional === true);
     pending.onFinished = onFinished;
     if (refusal !== null) this.#refuse(pending, refusal);
-    else if (wait === undefined) next();
+    // The producer of a stored batch must not hear that it was refused.
+    else if (wait === undefined || (first !== undefined && partition.log.skips(first))) next();
     else {
       const waited = wait(next).catch((error: unknown) =>
         error instanceof ApiError

@@ -1,5 +1,6 @@
 import { type Compression, canCompress, codecOfTopic } from '../../codec/compression.ts';
 import type { Clock, Random } from '../../env/ports.ts';
+import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import type { NewRecord } from '../../records/record.ts';
 import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { BatchMemory } from './batch-memory.ts';
@@ -124,10 +125,12 @@ export class RecordAccumulator {
     let partition = wanted >= 0 ? wanted : this.#pick(topic, record.key);
     // A record that may go to any partition switches partition rather than growing a batch.
     const isFree = wanted < 0 && record.key === null && topic.metadata.partitions.length > 1;
-    let batch = this.#openBatch(topic, partition, bound, isFree);
+    let batch = this.#openBatch(topic, partition, record, bound, isFree);
     if (batch === undefined) {
       if (wanted < 0) partition = this.#pick(topic, record.key);
-      batch = this.#openBatch(topic, partition, bound, isFree) ?? this.#newBatch(topic, partition);
+      batch =
+        this.#openBatch(topic, partition, record, bound, isFree) ??
+        this.#newBatch(topic, partition);
     }
     return this.#write(batch, record);
   }
@@ -144,7 +147,7 @@ export class RecordAccumulator {
       return undefined;
     const queue = topic.queues[partition];
     if (queue !== undefined) this.closeIfOld(queue, sinceMs);
-    const open = this.#openBatch(topic, partition, bound, false);
+    const open = this.#openBatch(topic, partition, record, bound, false);
     return this.#write(open ?? this.#newBatch(topic, partition, sinceMs), record);
   }
 
@@ -227,11 +230,17 @@ export class RecordAccumulator {
   #openBatch(
     topic: TopicQueues,
     partition: number,
+    record: NewRecord,
     bytes: number,
     isFree: boolean,
   ): ProducerBatch | undefined {
     const open = topic.queues[partition]?.open;
     if (open === undefined) return undefined;
+    // A broker holds up or refuses a whole batch for a marker. That must not hit earlier records.
+    if (record.value === null && record.headers?.some(({ key }) => key === ERASE_HEADER)) {
+      this.#close(topic, open);
+      return undefined;
+    }
     const size = open.plainBytes + bytes;
     if (size <= topic.batchBytes) return open;
     // A batch that cannot be sent yet may grow at no cost. The number of batches in flight is

@@ -1,5 +1,8 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
+import { JobGuard } from '../../../../src/broker/erasures/job-guard.ts';
+import { crc32c } from '../../../../src/codec/crc32c.ts';
 import { nodeCaller } from '../../../../src/model/caller.ts';
+import { ApiError, Errors } from '../../../../src/model/errors.ts';
 import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
 import { fail, hang } from '../../../support/queue-world.ts';
 import { securedWorld } from '../../../support/secured-world.ts';
@@ -167,7 +170,7 @@ describe('a marker beside other records', () => {
     await world.pass(20);
     sent.push(producer.sendBatch([event('a')]));
     await world.pass(5_000);
-    expect(await world.cluster.values('s')).toEqual(['"debit"']);
+    expect(await world.cluster.values('s')).toEqual(['"debit"', 'x', null]);
     const values: unknown[] = [];
     void world.client.queue('q', { value: 'string' }).run(({ value }) => void values.push(value));
     await world.run(Promise.all(sent));
@@ -175,12 +178,64 @@ describe('a marker beside other records', () => {
     expect(await world.cluster.values('s')).toEqual(['"debit"', 'x', null, null, 'x']);
   });
 
+  /** Sends one batch, as Kafka's producers do. Its sequence is 0. */
+  async function produce({ cluster, run }, records: ReturnType<typeof event | typeof marker>[]) {
+    const builder = new BatchBuilder({ compression: 0 });
+    for (const { key, value } of records)
+      builder.append({
+        key: Buffer.from(key),
+        timestampMs: 1,
+        value: value && Buffer.from(value),
+        headers: value === null ? [{ key: 'varve-erase', value: null }] : [],
+      });
+    const bytes = Buffer.from(builder.build());
+    bytes.writeBigInt64BE(77n, 43);
+    bytes.fill(0, 51, 57);
+    bytes.writeUInt32BE(crc32c(bytes.subarray(21)), 17);
+    const broker = cluster.servers.node(1).server.broker.api.as(nodeCaller);
+    const options = { acks: 'all', timeoutMs: 5_000 };
+    return (await run(broker.produce([item('s', 0, bytes)], options)))[0];
+  }
+
+  test('is known as a repeat, although its key has a new job', async () => {
+    const world = await producerWorld();
+    await produce(world, [marker('a')]);
+    await world.append('a', 'new');
+    expect(await produce(world, [marker('a')])).toMatchObject({
+      error: Errors.NONE,
+      baseOffset: 0,
+    });
+    expect(await world.cluster.values('s')).toEqual([null, '"new"']);
+  });
+
   test('must not erase an event of its own batch while a queue reads the store', async () => {
-    const { producer, ...world } = await producerWorld();
-    const send = () => producer.sendBatch([event('a'), marker('a')]);
-    expect((await world.failure(send())).code).toBe('POLICY_VIOLATION');
+    const world = await producerWorld();
+    const send = async () => (await produce(world, [event('a'), marker('a')])).error.name;
+    expect(await send()).toBe('POLICY_VIOLATION');
     await world.run(world.admin.deleteQueue('q'));
-    await world.run(send());
+    await world.pass(100);
+    expect(await send()).toBe('NONE');
+  });
+
+  test("of Varve's producer fails no record that was sent just before it", async () => {
+    const { producer, ...world } = await producerWorld();
+    const sent = [event('other'), event('a'), marker('a')].map((each) => producer.send(each));
+    await world.run(Promise.all(sent.slice(0, 2)));
+    void world.client.queue('q', { value: 'string' }).run(() => {});
+    await world.run(sent[2]);
+    expect(await world.cluster.values('s')).toEqual(['x', 'x', null]);
+  });
+
+  test('is refused for good if its batch erases too many keys to search', async () => {
+    const { producer, ...world } = await producerWorld();
+    const keys = Array.from({ length: 101 }, (_, at) => `k${at}`);
+    await world.run(producer.sendBatch(keys.map(event)));
+    expect(await produce(world, keys.map(marker))).toMatchObject({
+      error: Errors.POLICY_VIOLATION,
+      detail: expect.stringContaining('at most 100 keys'),
+    });
+    void world.client.queue('q', { value: 'string' }).run(() => {});
+    await world.run(producer.sendBatch(keys.map(marker)));
   });
 
   test('in an append is refused, unless it may drop the jobs', async () => {
@@ -217,4 +272,16 @@ test('a batch without a sequence does not overtake a marker whose jobs are being
   const marker = { value: null, headers: [{ key: 'varve-erase', value: null }] };
   await world.run(Promise.all([produce(marker), produce({ value: Buffer.from('new') })]));
   expect(await world.cluster.values('s')).toEqual(['"old"', null, 'new']);
+});
+
+test('an erasure also waits at a leader of 0.5.0, whose refusal has no reason', async () => {
+  const world = await erasureWorld();
+  using check = vi.spyOn(JobGuard.prototype, 'check');
+  check.mockImplementationOnce(() => {
+    const detail = 'nothing was erased, as the key has unfinished jobs: 1 waiting in queue q';
+    throw new ApiError(Errors.POLICY_VIOLATION, detail);
+  });
+  await world.run(ifFinished(world));
+  expect(check).toHaveBeenCalledTimes(2);
+  expect(await world.cluster.values('s')).toEqual([null]);
 });

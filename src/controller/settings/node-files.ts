@@ -91,9 +91,18 @@ export function takenValue({ topicDefaults }: MetadataImage, key: string): strin
   return storedKey === undefined ? undefined : topicDefaults.get(storedKey);
 }
 
-/** The settings for which a file names another value than the one that holds, for people. */
+/** Any value but the built-in one can lose acknowledged records. */
+const RISKY = ['log.durability', 'unclean.leader.election.enable'];
+
+/**
+ * The settings for which a file names another value than the one that holds, for people. A risky
+ * value also counts if the file omits it, as the cluster may have it from a line that is gone.
+ */
 export function differencesOf(image: MetadataImage, file: FileValues): string[] {
-  return [...file].flatMap(([key, own]) => {
+  const omitted = RISKY.filter(
+    (key) => ownsSettings(image) && !file.has(key) && !image.brokerConfigs.get(null)?.has(key),
+  ).map((key) => [key, clusterSettings.get(key)!.builtIn] as const);
+  return [...file, ...omitted].flatMap(([key, own]) => {
     const { declared } = clusterSettings.get(key)!;
     const shown = (text: string): string => {
       const value = readSetting(declared, text);

@@ -183,3 +183,16 @@ test('rights are not switched on while strangers can pass for nodes', async () =
   const { broker: enforcing } = await cluster.run(cluster.start(1, { ...open, ...ENFORCE }));
   expect(enforcing!.services.access.mode).toBe('enforce');
 });
+
+test.each([{ 'unclean.leader.election.enable': 'true' }, { 'log.durability': 'replicated' }])(
+  'health names %j when the cluster keeps it after its line is removed',
+  async (risky: Settings) => {
+    const { start, alter, problems } = await started(risky);
+    expect(await problems(1)).toEqual([]);
+    await start(1);
+    const cause = expect.stringContaining(Object.keys(risky)[0]!);
+    expect(await problems(1)).toMatchObject([{ kind: 'settings-differ', cause }]);
+    await alter(risky);
+    expect(await problems(1)).toEqual([]);
+  },
+);

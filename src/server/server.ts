@@ -349,7 +349,10 @@ export class Server {
         metadata: replica,
         events: metadata.events,
         failedHandshakes: () => this.#peers?.failedHandshakes ?? new Map(),
-        settingProblems: () => this.#clusterSettings.problems(replica.image),
+        settingProblems: () => [
+          ...this.#clusterSettings.problems(replica.image),
+          ...access.problems(replica.image, this.#config.nodeId),
+        ],
         repairFindings: () => metadata.repairFindings(),
         logs,
         stateBudget,

@@ -5,7 +5,6 @@ import { passwordIn } from '../../codec/password-text.ts';
 import { MIN_ITERATIONS } from '../../codec/scram.ts';
 import { SettingError } from '../../config/setting.ts';
 import { readYaml } from '../../config/settings-file.ts';
-import { whyDeniesNothing } from '../../controller/access/acl-doubts.ts';
 import { checkAcl } from '../../controller/access/acls.ts';
 import { problemOfUserName } from '../../controller/access/users.ts';
 import { FileError, type FileSystem, type Timers } from '../../env/ports.ts';
@@ -104,8 +103,7 @@ export function checkFirstAccess(
   try {
     const acls = grants.flatMap(aclsOf);
     const wrong = acls.map(checkAcl).find((refusal) => refusal !== null);
-    const why = wrong?.detail ?? acls.map(whyDeniesNothing).find((each) => each !== undefined);
-    if (why !== undefined) throw invalid(why);
+    if (wrong !== undefined) throw invalid(wrong.detail);
     return { revision, users: Object.entries(users), acls };
   } catch (error) {
     throw error instanceof ApiError ? invalid(error.message) : error;

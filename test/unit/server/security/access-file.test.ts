@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { memoryEnv } from '../../../../src/env/memory-env.ts';
-import { checkFirstAccess, readAccessFile } from '../../../../src/server/security/access-file.ts';
+import { readAccessFile } from '../../../../src/server/security/access-file.ts';
 import { AuditFile } from '../../../../src/server/security/audit-file.ts';
 
 async function read(text: string, password = 'from a file\n') {
@@ -112,9 +112,4 @@ test('lines that cannot be written are counted, and later ones arrive', async ()
     1,
     '{"at":2}\n',
   ]);
-});
-
-test('a denial that would miss is refused', () => {
-  const grants = [{ user: 'intern', consumer: '*.pii', deny: true }];
-  expect(() => checkFirstAccess({ grants }, (text) => new Error(text))).toThrow('would miss');
 });

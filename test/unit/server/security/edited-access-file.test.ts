@@ -36,6 +36,10 @@ async function changedByCommands() {
     cluster,
     api,
     start,
+    differences: async () =>
+      (await cluster.run(api().listBrokerProblems())).problems
+        .filter(({ kind }) => kind === 'settings-differ')
+        .map(({ cause }) => cause),
     passwordOf: (name: string) => access().users.get(name)!.verifiers,
     state: () => ({
       users: [...access().users.keys()].sort(),
@@ -87,4 +91,39 @@ test('the upgrade revives nothing, and the first edit after it counts', async ()
   expect(state()).toEqual({ users: ['ann', 'cy'], allowed: ['ann'] });
   await start(WITH_DAN);
   expect(state()).toEqual(ONLY_DAN_ADDED);
+});
+
+test('health names a file that has gone back to an earlier content', async () => {
+  const { start, differences } = await changedByCommands();
+  await start(WITH_DAN);
+  expect(await differences()).toEqual([]);
+  await start(FIRST);
+  expect(await differences()).toEqual([expect.stringContaining('user dan is not in the file')]);
+  await start({ ...FIRST, revision: 2 });
+  expect(await differences()).toEqual([]);
+});
+
+test('health names an edit that level 8 has ignored, also after the upgrade', async () => {
+  const { cluster, api, start, differences } = await atLevel(8, changedByCommands);
+  await start(FIRST);
+  expect(await differences()).toEqual([]);
+  await start({ users: { ann: 'another' } });
+  const expected = [expect.stringMatching(/ann has the password of .*user cy is not.*ACL .*ann/)];
+  expect(await differences()).toEqual(expected);
+  await cluster.run(api().upgradeCluster({ validateOnly: false }));
+  await cluster.pass(1_000);
+  expect(await differences()).toEqual(expected);
+});
+
+const MISSING = { ...FIRST, grants: [{ user: 'ann', consumer: '*.pii', deny: true }] };
+
+test('a new denial that would miss stops the start', async () => {
+  const { start } = await changedByCommands();
+  await expect(start(MISSING)).rejects.toThrow('would miss');
+});
+
+test('a denial that would miss stops no restart with a revision that the cluster has had', async () => {
+  const { start, state } = await atLevel(8, changedByCommands);
+  await start(MISSING);
+  expect(state()).toEqual({ users: ['ann', 'cy'], allowed: ['ann'] });
 });

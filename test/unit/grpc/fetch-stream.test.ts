@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { Compression } from '../../../src/codec/compression.ts';
 import { BatchBuilder } from '../../../src/records/batch-builder.ts';
+import { BatchView } from '../../../src/records/batch-view.ts';
 import type { IsolationLevel } from '../../../src/rpc/api/log-messages.ts';
 import { item } from '../broker/broker-world.ts';
 import { makeBatch } from '../log/log-world.ts';
@@ -310,10 +311,14 @@ test('one batch at a time is decoded, and the next when the client has taken it'
 
 test('a batch whose records cannot be decoded is refused, and the partition dropped', async () => {
   const grpc = await ApiWorld.open();
-  // More than plain records may come to, less than a batch may.
+  // More than a producer may send, as an import can bring it.
   const builder = new BatchBuilder({ compression: Compression.zstd });
-  builder.append({ key: null, value: new Uint8Array(65 * MIB), timestampMs: 1 });
-  await grpc.world.produce([item('t', 0, builder.build().slice())]);
+  builder.append({ key: null, value: new Uint8Array(129 * MIB), timestampMs: 1 });
+  const batch = new BatchView(builder.build().slice(), 0);
+  const partition = grpc.world.broker.services.replicas.partition('t', 0);
+  batch.assignOffset(0, partition.leaderEpoch);
+  partition.append(batch.bytes, 'leader');
+  await grpc.world.pass(100);
   const client = grpc.fetch();
   client.send({ 0: 0 }, { plainRecords: true });
   await client.received(1);

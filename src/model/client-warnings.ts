@@ -84,6 +84,7 @@ export const WARNING_PHRASES = [
   'all instances stand by while their topic is missing',
   // Admin
   'loses the last user who may work on',
+  'keeps its filter, which this call omits',
   'a history waits to be undeleted',
   'and this client could not set it',
   'exists, and keeps what differs from this call',

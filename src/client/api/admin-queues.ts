@@ -301,9 +301,9 @@ export interface DeadLetter {
 export interface QueueMethods {
   /**
    * Creates a queue, or gives an existing one these settings. Those that are left out keep their
-   * values; `null` and `order: 'none'` remove one. Without `filter` it takes all records. An
-   * existing queue also keeps its other topics, its pause, and what `alterQueue` has set. No filter
-   * drops a job that waits, and an earlier filter does not narrow a newer one.
+   * values; `null`, `order: 'none'` and `filter: {}` remove one. An existing queue also keeps its
+   * other topics, its pause, and what `alterQueue` has set. No filter drops a job that waits, and an
+   * earlier filter does not narrow a newer one.
    */
   createQueue(name: string, spec: QueueSpec, options?: CreateQueueOptions): Promise<QueueSettings>;
 

@@ -3,11 +3,12 @@ import { controlsOf, type QueueImage } from '../../metadata/queues.ts';
 import type { QueueNote, Warning } from '../../model/client-warnings.ts';
 import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
 import { covers, type QueueFilter } from '../../model/queue-filter.ts';
+import { ALL_RECORDS } from './filter-history.ts';
 import { warningsOfCopies } from './store-copies.ts';
 
 /** What a `createQueue` has asked for, and has not got. */
 export interface Declaration {
-  readonly filter: QueueFilter;
+  readonly filter: QueueFilter | undefined;
   /** The topics that the queue keeps, although the request does not name them. */
   readonly left: readonly string[];
   /** The settings that keep the value of an `alterQueue`. */
@@ -26,7 +27,9 @@ export function* warningsOfDeclaration(
     yield `queue ${name} goes on reading topic ${topic}, which this call does not name; to take it away, run: varve queue alter ${name} --remove-topic ${topic}`;
   for (const setting of overruled)
     yield `queue ${name} keeps the value of ${setting} that alterQueue has set; to let createQueue set it again, run: varve queue alter ${name} --unset ${setting}`;
-  if (!after.altered?.includes('filter') && !covers(filter, after.filter))
+  if (!filter && !after.altered?.includes('filter') && !covers(after.filter, ALL_RECORDS))
+    yield `queue ${name} keeps its filter, which this call omits; to remove it, pass \`filter: {}\`, or run: varve queue alter ${name} --unset filter`;
+  if (filter && !after.altered?.includes('filter') && !covers(filter, after.filter))
     yield `this call declares an earlier filter of queue ${name}, as an old instance does during a deploy, so the queue keeps the jobs of its newer filter; to go back to this filter, pass \`force: true\` (--force)`;
   if (metadataLevel(image) < KEPT_JOBS_LEVEL) yield* lossesBeforeUpgrade(before, after, filter);
   yield* warningsOfCopies(image, before, after);
@@ -35,7 +38,7 @@ export function* warningsOfDeclaration(
 function* lossesBeforeUpgrade(
   before: QueueImage,
   after: QueueImage,
-  declared: QueueFilter,
+  declared = after.filter,
 ): Generator<Warning> {
   const remaining = limitsOf(after);
   const losses = limitsOf(before)

@@ -4,6 +4,7 @@ import { canonicalFilter, type QueueFilter, unionOf } from '../../model/queue-fi
 import { faultOf } from './queue-settings.ts';
 
 const MAX_FILTERS = 16;
+export const ALL_RECORDS: QueueFilter = { keys: [], headers: [] };
 
 const hashOf = (filter: QueueFilter): number =>
   createHash('sha256').update(canonicalFilter(filter)).digest().readUIntBE(0, 6);
@@ -35,5 +36,12 @@ export function declareFilter(
   const filter = union && !faultOf(union) ? union : current;
   return { filter, filterHistory: history, older: declared };
 }
+
+/**
+ * What a declaration without a filter means. If the queue has had none before, it comes from that
+ * version of the service, which needs all records. Otherwise the queue keeps its filter.
+ */
+export const omittedFilter = ({ filterHistory }: FilterState): QueueFilter | undefined =>
+  filterHistory?.includes(hashOf(ALL_RECORDS)) ? ALL_RECORDS : undefined;
 
 type FilterState = Pick<QueueImage, 'filter' | 'filterHistory'>;

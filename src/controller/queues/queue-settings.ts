@@ -104,7 +104,7 @@ export function declaredSettings(
   known: QueueImage | undefined,
   left: readonly string[],
   keepsOmitted = false,
-): { settings: QueueSettings; filter: QueueFilter; overruled: string[] } {
+): { settings: QueueSettings; filter: QueueFilter | undefined; overruled: string[] } {
   const { firstBackoffMs: first, maxBackoffMs: max } = request;
   const wanted: Wanted = {
     ...request,
@@ -134,7 +134,7 @@ export function declaredSettings(
   const unkept = settingsWith([]);
   return {
     settings: settingsWith([...kept, ...omitted, ...left.map(priorityName)]),
-    filter: asked.filter,
+    filter: omitted.includes('filter') ? undefined : asked.filter,
     overruled: namedIn(wanted).filter(
       (name) => kept.includes(name) && !isDeepStrictEqual(settingsWith([name]), unkept),
     ),

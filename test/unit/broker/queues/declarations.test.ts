@@ -89,15 +89,15 @@ test('a rollback to a version without a filter gets all records again', async ()
   expect(seen).toEqual(['refund#1']);
 });
 
-test('a version that has deleted its filter gets all records, also beside the old one', async () => {
-  const { declare, sendKind, work, pass } = await world(only('charge'));
-  await declare({});
-  await sendKind('refund');
-  await declare(only('charge'));
-  await sendKind('void');
+test('an omitted filter stays, and the caller is told how to remove it', async () => {
+  const { declare, sendKind, work, pass, warnings } = await world(only('refund'));
+  expect(await declare({})).toMatchObject(only('refund'));
+  expect(warnings()).toEqual([expect.stringMatching(/keeps its filter.*`filter: {}`/)]);
+  expect((await declare({ filter: {} })).filter).toEqual({});
+  await sendKind('order');
   const { seen } = work();
   await pass(500);
-  expect(seen).toEqual(['refund#1', 'void#1']);
+  expect(seen).toEqual(['order#1']);
 });
 
 test('a narrower filter is declared during an outage, and ends the old one at the next start', async () => {
@@ -107,7 +107,7 @@ test('a narrower filter is declared during an outage, and ends the old one at th
   await run(admin.createTopic({ name: 'lone', partitionCount: 1, replicationFactor: 1 }));
   await cluster.move('lone', 0, 3);
   const topics = ['t', 'lone'];
-  await declare({ topics, ...only('charge', 'void') });
+  await declare({ topics });
   const producer = client.producer({ value: 'json' });
   const send = (value) => run(producer.send({ topic: 'lone', value, headers: { kind: 'void' } }));
   await send('waits');
@@ -145,7 +145,7 @@ test('a setting that a declaration omits keeps its value, until one removes it',
     backoff: { firstMs: 5, maxMs: 50 },
   });
   expect(set).toMatchObject(spec);
-  expect(await declare(only('charge'))).toEqual(set);
+  expect(await declare({})).toEqual(set);
   expect((await declare({ backoff: { firstMs: 7 } })).backoff).toEqual({ firstMs: 7, maxMs: 50 });
   const none = { order: 'none', rate: null, concurrency: null, filter: {} };
   const removed = await declare({ ...none, perKey: null, priorities: { t: 0 }, force: true });
@@ -156,7 +156,7 @@ test('a setting that a declaration omits keeps its value, until one removes it',
     priorities: {},
     attempts: 100,
   });
-  expect(warnings()).toEqual([]);
+  expect(warnings().filter((text) => !text.includes('keeps its filter'))).toEqual([]);
 });
 
 test('a declaration returns only when all leaders know its filter', async () => {
@@ -271,6 +271,8 @@ test('only a caller that asks is told what the queue has kept', async () => {
   await declare({ ...only('charge'), concurrency: 1 });
   const told: string[] = [];
   const onWarning = (text: string) => void told.push(text);
-  await run(admin.createQueue('q', { topics: ['t'], concurrency: 1 }, { onWarning }));
+  await run(
+    admin.createQueue('q', { topics: ['t'], concurrency: 1, ...only('charge') }, { onWarning }),
+  );
   expect([warnings(), told]).toEqual([[], [expect.stringContaining('value of concurrency')]]);
 });

@@ -14,7 +14,7 @@ await run(['produce', 'mail'], { input: 'a\nb\nc\nd\ne\nf\n' });
 const queue = (args: string, options?: RunOptions) => run(['queue', ...args.split(' ')], options);
 const json = async (args: string) => JSON.parse((await queue(`${args} --json`)).stdout);
 
-test('each option reaches the queue, and a second create keeps what it omits, except the filter', async () => {
+test('each option reaches the queue, and a second create keeps what it omits', async () => {
   const options = '--attempts 2 --backoff 0 --max-backoff 1h --lock 5s --dead-letters morgue';
   const routing = '--order key --key a* --key b --header h=1 --header h=2= --header toString=x';
   const made = await json(
@@ -42,7 +42,7 @@ test('each option reaches the queue, and a second create keeps what it omits, ex
     '',
   ]);
   expect((await queue('create all --topic mail --topic post')).stdout).toMatch(
-    /topics: mail,post, order: key, attempts: 2, .*holds retention: no/,
+    /topics: mail,post, order: key, filter: .*attempts: 2, .*holds retention: no/,
   );
   expect(await json('delete all --yes')).toEqual({
     name: 'all',

@@ -1,10 +1,17 @@
 import type { Random } from '../env/ports.ts';
-import { isActive, type MetadataImage, replayAll } from '../metadata/image.ts';
+import {
+  isActive,
+  type MetadataImage,
+  metadataLevel,
+  replayAll,
+  topicState,
+} from '../metadata/image.ts';
 import type { MetadataRecord, PartitionRecord } from '../metadata/metadata-records.ts';
 import { NO_NODES } from '../metadata/record-fields.ts';
 import { firstLeaderEpoch } from '../metadata/recovery-gaps.ts';
 import { markRecords } from '../metadata/repair.ts';
 import { assert } from '../model/assert.ts';
+import { PARTITION_AGES_LEVEL } from '../model/features.ts';
 import type { NodeId, TopicId } from '../model/ids.ts';
 import { type Refusal, refuse } from '../model/refusal.ts';
 import type { ControllerConfig } from './controller-config.ts';
@@ -46,6 +53,8 @@ export class ChangePlan {
   /** Where the records will be in the log. */
   readonly position: number;
   readonly observed: Observed;
+  /** The controller's time; missing in a draft. */
+  readonly wallMs: number | undefined;
   readonly #totals = new ReplicaTotals();
   readonly #records: MetadataRecord[] = [];
   readonly #memory: MemoryAdmission | undefined;
@@ -57,7 +66,9 @@ export class ChangePlan {
     position: number,
     stateHeapBytes?: number,
     observed: Observed = NOTHING_OBSERVED,
+    wallMs?: number,
   ) {
+    this.wallMs = wallMs;
     this.observed = observed;
     this.#memory = stateHeapBytes === undefined ? undefined : new MemoryAdmission(stateHeapBytes);
     this.#image = image;
@@ -123,13 +134,19 @@ export function pinNew(plan: ChangePlan, topicId: TopicId, firstIndex: number): 
 /**
  * Makes the records of new partitions, numbered from `firstIndex`. The first replica in service
  * leads. Replicas that are out of service join the in-sync set later.
+ *
+ * @param isRestored their records come from another cluster
  */
 export function newPartitions(
-  { brokers, topics }: MetadataImage,
+  { image, wallMs }: ChangePlan,
   topicId: TopicId,
   firstIndex: number,
   placed: readonly (readonly NodeId[])[],
+  isRestored: boolean = topicState(image.topics.get(topicId)) === 'restoring',
 ): PartitionRecord[] {
+  const { brokers, topics } = image;
+  const isDated =
+    wallMs !== undefined && !isRestored && metadataLevel(image) >= PARTITION_AGES_LEVEL;
   const active = new Set([...brokers.values()].filter(isActive).map(({ nodeId }) => nodeId));
   const leaderEpoch = firstLeaderEpoch(topics.get(topicId));
   return placed.map((replicas, i) => {
@@ -147,6 +164,7 @@ export function newPartitions(
       leader: isr[0]!,
       leaderEpoch,
       partitionEpoch: 0,
+      ...(isDated && { createdMs: Math.floor(wallMs) }),
     };
   });
 }

@@ -141,6 +141,8 @@ export interface PartitionRecord {
   readonly transactionsFrom?: LeaderEpoch | undefined;
   /** See `PartitionImage`. */
   readonly uncleanEpoch?: LeaderEpoch | undefined;
+  /** See `PartitionImage`. */
+  readonly createdMs?: number | undefined;
 }
 
 /** The replicas of a partition, and its move if there is one. */

@@ -13,10 +13,11 @@ import { NO_NODES, NONE, readCount, readNodes, readTopicId, writeNodes } from '.
  *
  * Version 2 adds eligible replicas and moves. Records without those are written in version 1, so
  * that nodes that know only metadata version 2 can read them. Version 3 of `partition` adds
- * `transactionsFrom`, and version 4 `uncleanEpoch`. Version 3 of `partition-change` says that the
- * election is unclean.
+ * `transactionsFrom`, version 4 `uncleanEpoch`, and version 5 `createdMs`. Version 3 of
+ * `partition-change` says that the election is unclean.
  */
 export const partitionVersion = (record: PartitionRecord): number => {
+  if (record.createdMs !== undefined) return 5;
   if (record.uncleanEpoch !== undefined) return 4;
   if (record.transactionsFrom !== undefined) return 3;
   return record.eligible.length + record.adding.length + record.removing.length > 0 ? 2 : 1;
@@ -34,7 +35,8 @@ export const partitionChangeVersion = (record: PartitionChangeRecord): number =>
  *     leader epoch int32 | partition epoch int32
  *     version 2: eligible nodes | adding nodes | removing nodes
  *     version 3: first leader epoch with transactions int32 (-1: none)
- *     version 4: leader epoch of the last unclean election int32
+ *     version 4: leader epoch of the last unclean election int32 (-1: none)
+ *     version 5: time of creation int64
  */
 export function writePartition(out: ByteWriter, record: PartitionRecord): void {
   writeKey(out, record);
@@ -45,7 +47,8 @@ export function writePartition(out: ByteWriter, record: PartitionRecord): void {
   writeNodes(out, record.adding);
   writeNodes(out, record.removing);
   if (partitionVersion(record) > 2) out.int32(record.transactionsFrom ?? NONE);
-  if (record.uncleanEpoch !== undefined) out.int32(record.uncleanEpoch);
+  if (partitionVersion(record) > 3) out.int32(record.uncleanEpoch ?? NONE);
+  if (record.createdMs !== undefined) out.int64(record.createdMs);
 }
 
 // Hot path: one entry may have 10,000 of these records, and spreads take several times as long.
@@ -67,6 +70,7 @@ export function readPartition(reader: ByteReader, version: number): PartitionRec
     removing: version === 1 ? NO_NODES : readNodes(reader),
     transactionsFrom: version < 3 ? undefined : readOptionalEpoch(reader),
     uncleanEpoch: version < 4 ? undefined : readOptionalEpoch(reader),
+    createdMs: version < 5 ? undefined : reader.int64(),
   };
   if (!isr.every((node) => replicas.includes(node))) {
     throw new CorruptError('a partition has in-sync replicas that are not its replicas');

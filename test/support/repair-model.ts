@@ -31,7 +31,7 @@ function addTopic(plan, name: string, count: number, factor: number): void {
   const placed = placePartitions(plan, [], { configs: new Map() }, { count, factor });
   plan.addWithoutLimit([
     { type: 'topic', topicId, name },
-    ...newPartitions(plan.image, topicId, 0, placed),
+    ...newPartitions(plan, topicId, 0, placed),
   ]);
 }
 

@@ -8,7 +8,7 @@ import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import type { OffsetToCommit } from '../../group/offset-rules.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { FIXED_BYTES } from '../../model/fixed-costs.ts';
-import type { TopicId, TopicPartition } from '../../model/ids.ts';
+import { partitionName, type TopicId, type TopicPartition } from '../../model/ids.ts';
 import type { StateAccount } from '../../model/state-account.ts';
 import type { GroupShard } from './group-shard.ts';
 
@@ -84,8 +84,6 @@ export class GroupMember {
    */
   #heldBack: readonly AssignedPartition[] = [];
   #unwatchOffsets: () => void = () => {};
-  /** The group had no members when this one joined, and it has not been told its partitions yet. */
-  #isFirst = false;
   #isLookDue = false;
   #isClosed = false;
 
@@ -201,7 +199,6 @@ export class GroupMember {
     { joining, isLook = false }: { joining?: Membership; isLook?: boolean } = {},
   ): Promise<MemberNews> {
     const { groupId, memberId } = this.#membership;
-    if (joining !== undefined) this.#isFirst = !this.#shard.hasMembers(groupId);
     const known = joining === undefined ? this.#shard.modern.epochOf(groupId, memberId) : undefined;
     const request = this.#request(owned, known ?? this.#memberEpoch, joining);
     const told = await this.#shard.heartbeatModern(request, { isLook });
@@ -246,14 +243,11 @@ export class GroupMember {
         if (this.#hasReleased()) this.#lookSoon();
       });
     }
-    const placed = told.map((each) =>
-      each.committedOffset < 0 ? this.#placed(each, inCopy) : each,
-    );
-    if (!this.#isFirst || placed.length === 0) return placed;
-    this.#isFirst = false;
-    const lacking = placed.filter(({ committedOffset }) => committedOffset < 0);
-    const added = new Set(offsets.beginAdded(this.groupId, lacking));
-    return placed.map((each) => (added.has(each) ? { ...each, committedOffset: 0 } : each));
+    const added = new Set(offsets.beginAdded(this.groupId).map(partitionName));
+    return told.map((each) => {
+      if (added.has(partitionName(each))) return { ...each, committedOffset: 0 };
+      return each.committedOffset < 0 ? this.#placed(each, inCopy) : each;
+    });
   }
 
   #mustWait(partition: AssignedPartition, inCopy: CopyLookup): boolean {

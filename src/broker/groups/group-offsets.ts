@@ -1,4 +1,5 @@
 import { coordinatorError, rethrow } from '../../coordinator/shard-errors.ts';
+import { addedPartitions } from '../../group/added-partitions.ts';
 import type { MemberClaim } from '../../group/classic-messages.ts';
 import type { GroupRecord } from '../../group/group-records.ts';
 import {
@@ -290,25 +291,25 @@ export class GroupOffsets {
     return offsetsOf(this.#runtime.committed, groupId).size > 0;
   }
 
+  /** See `addedPartitions`. */
+  listAdded(groupId: string, names: readonly string[]): TopicPartition[] {
+    const image = this.#deps.image();
+    const topics = names.flatMap((name) => topicByName(image, name) ?? []);
+    return addedPartitions(this.#runtime.committed, groupId, image, topics);
+  }
+
   /**
-   * Call it when the first member joins. Varve's members store an offset in each partition that they
-   * get, so the group lacks one only where a partition was added while it had no members. There it
-   * has to read from offset 0, also if retention has deleted that.
-   *
-   * @returns the partitions that now begin at 0
+   * Stores offset 0 in the added partitions of all topics that the group reads, and returns them.
+   * Call it before a member gets partitions, as after its first commit they count as old.
    */
-  beginAdded<Partition extends TopicPartition>(
-    groupId: string,
-    lacking: readonly Partition[],
-  ): Partition[] {
-    const added = lacking.filter(({ topic }) => {
-      const first = this.committedOffset(groupId, { topic, partition: 0 });
-      return first !== undefined && !first.isOfKafka;
-    });
-    const firsts = added.map(({ topic, partition }) => ({
-      partition: { topic, partition },
-      offset: 0,
-    }));
+  beginAdded(groupId: string): TopicPartition[] {
+    const group = this.#runtime.latest.modern.get(groupId);
+    const names = [...(group?.subscriptions.values() ?? [])].flatMap(({ names, expression }) => [
+      ...names,
+      ...(group!.expressions.get(expression ?? '')?.topics ?? []),
+    ]);
+    const added = this.listAdded(groupId, [...new Set(names)]);
+    const firsts = added.map((partition) => ({ partition, offset: 0 }));
     if (added.length > 0) storeFirstOffsets(this.#runtime, this.#deps, groupId, firsts);
     return added;
   }

@@ -15,5 +15,9 @@ export async function groupProgress(
   const starts = (await groups.offsets(groupId))
     .filter(({ partition, offset }) => offset >= 0 && topics.includes(partition.topic))
     .map(({ partition, offset }) => ({ ...partition, offset }));
-  return { starts, hasMembers: members.length > 0 };
+  const added = starts.length > 0 ? shard.offsets.listAdded(groupId, topics) : [];
+  return {
+    starts: [...starts, ...added.map((partition) => ({ ...partition, offset: 0 }))],
+    hasMembers: members.length > 0,
+  };
 }

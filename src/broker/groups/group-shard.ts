@@ -17,7 +17,6 @@ import type { HeartbeatResponse } from '../../group/modern-heartbeat.ts';
 import { type DescribedModernGroup, describe, stateOf } from '../../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import { deleteGroup } from '../../group/modern-upkeep.ts';
-import { subscriptionsOf } from '../../group/offset-rules.ts';
 import { ShareMembers } from '../../group/share-members.ts';
 import { liveTopic } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
@@ -158,10 +157,6 @@ export class GroupShard {
     const response = this.modern.heartbeat(request, origin);
     if (this.#runtime.latest.modern.has(groupId)) this.#classic.forget(groupId);
     return response.catch(rethrow);
-  }
-
-  hasMembers(groupId: string): boolean {
-    return subscriptionsOf(this.#runtime.latest, groupId).length > 0;
   }
 
   topicName(topicId: TopicId): string | undefined {

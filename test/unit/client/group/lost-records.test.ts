@@ -53,6 +53,36 @@ test('so does a group whose records were in a partition that was added while it 
     expect((await stop()).message).toMatch(/offsets 0 to 1 of t-1 .* --topic t:1 --to earliest/);
 });
 
+test('so does a group with a pattern, for a topic that was created while it was away', async () => {
+  const { cluster, client, admin, run, reset, pass, failure, join } = await behind();
+  await reset(3);
+  await pass(1_000);
+  await cluster.addTopic('t2');
+  await run(client.producer().send({ topic: 't2', value: '1' }));
+  await run(admin.alterConfigs([{ name: 't2', set: { 'retention.ms': '1000' } }], { force: true }));
+  await pass(45_000);
+  const { message } = await failure(Array.fromAsync(join({ topics: /^t/ })));
+  expect(message).toContain('--topic t2:0 --to earliest');
+});
+
+test('a queue does not take over a group that was passed in an added partition', async () => {
+  const { cluster, admin, reset, send, expire, failure } = await behind();
+  await reset(3);
+  await cluster.growTopic('t', 2);
+  await send([3, 4], () => ({ partition: 1 }));
+  await expire();
+  const { message } = await failure(admin.createQueue('g', { topics: ['t'] }));
+  expect(message).toContain('--topic t:1 --to earliest');
+});
+
+test('a group begins at what is left in a partition that is older than its offsets', async () => {
+  const { reset, send, expire, read, warnings } = await behind(2);
+  await send([3, 4], () => ({ partition: 1 }));
+  await expire();
+  await reset(3);
+  expect([await read(), warnings()]).toEqual([['new'], []]);
+});
+
 test('the members of a new group begin at what retention has left', async () => {
   const { send, expire, join, pass, warnings } = await behind(3);
   await send([3, 4], (value) => ({ partition: value - 2 }));

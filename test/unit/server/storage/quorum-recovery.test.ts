@@ -57,7 +57,9 @@ test('a recovery skips the epochs and producer ids of the lost metadata', async 
     const { leaderEpoch } = topicByName(lost, 'shared').partitions[index];
     expect(partition.leaderEpoch).toBeGreaterThan(leaderEpoch);
     expect(partition).toMatchObject({ isr: [1], eligible: [] });
-    const [added] = newPartitions(recovered, topicByName(lost, 'shared').topicId, 3, [[1]]);
+    const [added] = newPartitions({ image: recovered }, topicByName(lost, 'shared').topicId, 3, [
+      [1],
+    ]);
     expect(added.leaderEpoch).toBeGreaterThan(leaderEpoch);
   }
 });

@@ -39,19 +39,37 @@ export function formerFiltersAfter(
     const isTaken = (each: FormerFilter): boolean => !each.ends && covers(each.filter, older);
     return [{ filter }, ...before].some(isTaken) ? before : [...before, { filter: older }];
   }
+  const open = partitionsOf(image, queue).map((place) => ({ ...place, offset: OPEN_END }));
+  const ended = [...before, ...[{ filter: queue.filter }].filter(isLeftOut)];
+  const settle = settlerOf(queue, backlogs);
+  const after = ended
+    .flatMap((each: FormerFilter) => (each.ends ? settle(each) : [{ ...each, ends: open }]))
+    .filter(({ ends }) => ends!.length > 0);
+  if (after.length <= Math.max(MAX_FORMER_FILTERS, before.length)) return after;
+  const detail = `queue ${queue.name} still has jobs of ${MAX_FORMER_FILTERS} earlier filters; let its workers finish the oldest before you narrow it again`;
+  throw new ApiError(Errors.POLICY_VIOLATION, detail);
+}
+
+/** The former filters of a queue whose leaders all know its filter, and then told `backlogs`. */
+export const settledFilters = (queue: QueueImage, backlogs: readonly JobRange[]): FormerFilter[] =>
+  (queue.formerFilters ?? []).flatMap(settlerOf(queue, backlogs));
+
+/** Closes the open ends of a former filter, and removes those that no job lies before. */
+function settlerOf(
+  { topics }: QueueImage,
+  backlogs: readonly JobRange[],
+): (former: FormerFilter) => FormerFilter[] {
   const ranges = new Map(backlogs.map((each) => [partitionName(each), each]));
   const settle = (end: End): End[] => {
     const { from = -1, to = OPEN_END } = ranges.get(partitionName(end)) ?? {};
     const offset = end.offset === OPEN_END ? to : end.offset;
-    return offset > from && queue.topics.includes(end.topic) ? [{ ...end, offset }] : [];
+    return offset > from && topics.includes(end.topic) ? [{ ...end, offset }] : [];
   };
-  const open = partitionsOf(image, queue).map((place) => ({ ...place, offset: OPEN_END }));
-  const after = [...before, ...[{ filter: queue.filter }].filter(isLeftOut)]
-    .map(({ filter, ends }: FormerFilter) => ({ filter, ends: ends?.flatMap(settle) ?? open }))
-    .filter(({ ends }) => ends.length > 0);
-  if (after.length <= Math.max(MAX_FORMER_FILTERS, before.length)) return after;
-  const detail = `queue ${queue.name} still has jobs of ${MAX_FORMER_FILTERS} earlier filters; let its workers finish the oldest before you narrow it again`;
-  throw new ApiError(Errors.POLICY_VIOLATION, detail);
+  return (former) => {
+    const ends = former.ends?.flatMap(settle);
+    if (ends === undefined) return [former];
+    return ends.length > 0 ? [{ ...former, ends }] : [];
+  };
 }
 
 type End = NonNullable<FormerFilter['ends']>[number];

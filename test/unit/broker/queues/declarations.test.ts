@@ -276,3 +276,35 @@ test('only a caller that asks is told what the queue has kept', async () => {
   );
   expect([warnings(), told]).toEqual([[], [expect.stringContaining('value of concurrency')]]);
 });
+
+test('a slow change of the filter neither undoes a later one nor ends its former filter', async () => {
+  const { admin, cluster, pass, run, sendKind, work } = await world(only('a', 'b'));
+  const { service } = cluster.servers.node(1).server.broker.services.queues;
+  const describe = service.describeLedQueue;
+  const gates = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const spy = vi.spyOn(service, 'describeLedQueue');
+  spy.mockImplementationOnce(async (request) => {
+    const response = await describe(request);
+    await gates[0].promise;
+    return response;
+  });
+  const slow = admin.alterQueue('q', { ...only('a'), concurrency: 1 });
+  await pass(100);
+  await sendKind('a');
+  // The later change asks once before it is stored, and once after.
+  spy.mockImplementationOnce(describe).mockImplementationOnce(async (request) => {
+    await gates[1].promise;
+    return await describe(request);
+  });
+  const later = admin.alterQueue('q', { ...only('c'), concurrency: 2 });
+  await pass(100);
+  gates[0].resolve();
+  await run(slow);
+  gates[1].resolve();
+  await run(later);
+  await sendKind('c');
+  const { seen } = work();
+  await pass(1_000);
+  expect(seen).toEqual(['a#1', 'c#1']);
+  expect(await run(admin.describeQueue('q'))).toMatchObject({ ...only('c'), concurrency: 2 });
+});

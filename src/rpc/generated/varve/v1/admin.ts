@@ -746,6 +746,7 @@ export interface AlterQueueRequest {
   readonly fromEarliest: boolean;
   readonly perKey?: KeyLimits | undefined;
   readonly backlogs: readonly JobRange[];
+  readonly settledFilter?: QueueFilter | undefined;
 }
 
 export interface AlterQueueResponse {

@@ -1,4 +1,5 @@
 import { unknownGroup } from '../../group/classic-messages.ts';
+import { JOIN_EPOCH } from '../../group/modern-group.ts';
 import type { DescribedModernGroup } from '../../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import type { OffsetToCommit } from '../../group/offset-rules.ts';
@@ -9,6 +10,7 @@ import type { KafkaStarts } from '../groups/copy-offsets.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 import type { GroupMember, MemberSink, Membership } from '../groups/group-member.ts';
 import type { CommitRequest } from '../groups/group-offsets.ts';
+import { checkNotTakenOver } from './queue-starts.ts';
 import { onCluster, onGroup, onTopic } from './rights.ts';
 import {
   allowedItems,
@@ -113,6 +115,8 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
     async run(context, membership, sink) {
       // The watch begins first, as the right may end while the coordinator loads.
       watchRights(context, [() => subscribe(membership)], (error) => sink.failed(error));
+      if (membership.memberEpoch === JOIN_EPOCH)
+        await checkNotTakenOver(context, membership.groupId);
       return await context.groups.member({ ...membership, caller: context.caller }, sink);
     },
   },

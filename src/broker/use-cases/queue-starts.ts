@@ -2,10 +2,15 @@ import { checkQueueName } from '../../controller/queues/queue-settings.ts';
 import { activeStandby, GROUPS_TOPIC, metadataLevel, topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
+import { partitionName } from '../../model/ids.ts';
 import type { CreateQueueRequest, QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
 import { UNEXPIRED } from '../queues/led-starts.ts';
 import { findStarts } from '../share/queue-leaders.ts';
+import { backlogsOf } from './queue-filters.ts';
 import type { Context } from './use-case.ts';
+
+/** The most commands in a refusal. */
+const MAX_NAMED = 4;
 
 /**
  * Where a declared queue begins. A new one that is not placed goes on where the consumer group of
@@ -32,6 +37,46 @@ export async function startsOf(
     return progress.starts;
   }
   const detail = `queue ${name} would go on where group ${name} is, but that group still has members; stop them first, or place the queue with \`from\` (--from)`;
+  throw new ApiError(Errors.POLICY_VIOLATION, detail);
+}
+
+/**
+ * A group that is still where the queue of its name took over would repeat what that has finished.
+ * It is not moved, as a queue with a filter, or one that was placed there, passes other records too.
+ *
+ * @throws ApiError POLICY_VIOLATION; a retriable one unless this broker coordinates the group
+ */
+export async function checkNotTakenOver(context: Context, name: string): Promise<void> {
+  const { image } = context.metadata;
+  const { starts = [], topics = [] } = image.queues.get(name) ?? {};
+  if (starts.length === 0 || metadataLevel(image) < KEPT_JOBS_LEVEL) return;
+  const firsts = new Map(
+    starts.map(({ topicId, partition, offset }) => [
+      partitionName({ topic: image.topics.get(topicId)?.name ?? '', partition }),
+      offset,
+    ]),
+  );
+  const offsets = (await context.groups.offsets(name)).filter(({ partition }) =>
+    topics.includes(partition.topic),
+  );
+  const shared = offsets.filter(({ partition }) => firsts.has(partitionName(partition)));
+  const hasMoved = shared.some(
+    ({ partition, offset }) => firsts.get(partitionName(partition)) !== offset,
+  );
+  if (shared.length === 0 || hasMoved) return;
+  const read = new Set(shared.map(({ partition }) => partition.topic));
+  const resets = (await backlogsOf(context, name))
+    .filter((each) => read.has(each.topic) && each.from > (firsts.get(partitionName(each)) ?? 0))
+    .map(
+      ({ topic, partition, from }) =>
+        `"varve group reset ${name} --topic ${topic}:${partition} --to ${from}"`,
+    );
+  if (resets.length === 0) return;
+  const more =
+    resets.length > MAX_NAMED
+      ? `, and likewise for each START-OFFSET of "varve queue describe ${name}"`
+      : '';
+  const detail = `queue ${name} has taken over from group ${name}, which would repeat its finished jobs; to go back to the group, stop the workers, run ${resets.slice(0, MAX_NAMED).join(', ')}${more}, and delete the queue`;
   throw new ApiError(Errors.POLICY_VIOLATION, detail);
 }
 

@@ -308,3 +308,25 @@ test('a slow change of the filter neither undoes a later one nor ends its former
   expect(seen).toEqual(['a#1', 'c#1']);
   expect(await run(admin.describeQueue('q'))).toMatchObject({ ...only('c'), concurrency: 2 });
 });
+
+test('after a rollback, a group does not repeat what its queue has finished', async () => {
+  const { client, admin, run, failure, pass, send } = await world();
+  const reset = (offset) =>
+    run(admin.resetGroupOffsets('g', [{ topic: 't', partition: 0, to: { offset } }]));
+  await send([1, 2]);
+  await reset(1);
+  await run(admin.createQueue('g', { topics: ['t'] }));
+  const queue = client.queue('g');
+  void queue.run(() => {});
+  await pass(2_000);
+  await run(queue.close());
+  await send([3]);
+  const join = () => client.consumer({ group: 'g', topics: ['t'] });
+  const { message } = await failure(Array.fromAsync(join()));
+  expect(message).toContain('varve group reset g --topic t:0 --to 2');
+  await reset(2);
+  const offsets: number[] = [];
+  void join().run(({ offset }) => void offsets.push(offset));
+  await pass(10_000);
+  expect(offsets).toEqual([2]);
+});

@@ -87,6 +87,7 @@ export const WARNING_PHRASES = [
   'keeps its filter, which this call omits',
   'a history waits to be undeleted',
   'and this client could not set it',
+  'exists, and this call has raised',
   'exists, and keeps what differs from this call',
   'in use was restored from a backup of',
   'keys move to other partitions',

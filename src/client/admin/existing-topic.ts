@@ -1,7 +1,11 @@
 import { byteUnits, parseQuantity, timeUnits } from '../../config/units.ts';
 import type { Warning } from '../../model/client-warnings.ts';
+import { DEDUPLICATION_WINDOW } from '../../model/deduplication.ts';
 import type { Admin } from '../api/admin.ts';
+import type { ConfigEntry } from '../api/admin-configs.ts';
 import type { CreatedTopic, TopicDifference, TopicSpec } from '../api/admin-topics.ts';
+import type { Outcome } from '../api/calls.ts';
+import { VarveError } from '../errors.ts';
 import type { ClientLogger } from '../warnings.ts';
 import { asText } from './admin-calls.ts';
 import { BRIEFLY, orNothing } from './briefly.ts';
@@ -19,24 +23,41 @@ const wordsOf = (text: string): string[] =>
     .split(/\s*,\s*/)
     .sort();
 
+/** Whether the call applies a declared setting. */
 function keepsMore({ setting, declared, actual = '' }: TopicDifference): boolean {
   if (setting === 'deletion.protection') return meaningOf(declared) === 'true';
-  if (setting !== 'retention.ms' && setting !== 'retention.bytes') return false;
+  if (!['retention.ms', 'retention.bytes', DEDUPLICATION_WINDOW].includes(setting)) return false;
   const [wanted = 0, present = -1] = [declared, actual].map(quantityOf);
   return present >= 0 && (wanted === -1 || wanted > present);
 }
 
+/** The call does not apply this, as compaction deletes the older values of each key. */
+function endsExpiry(
+  { setting, declared, actual = '' }: TopicDifference,
+  entries: readonly ConfigEntry[],
+): boolean {
+  const expires = entries.some(
+    ({ name, value }) => /^retention\.(ms|bytes)$/.test(name) && quantityOf(value) !== -1,
+  );
+  const deletes = (policy: string): boolean => wordsOf(policy).includes('delete');
+  return setting === 'cleanup.policy' && expires && deletes(actual) && !deletes(declared);
+}
+
+const pairsOf = (differences: readonly TopicDifference[]): string[] =>
+  differences.map(({ setting, declared }) => `${setting}=${declared}`);
+
 /**
  * Compares a topic that exists with its declaration. Services declare their topics at each start,
- * and operators change settings on purpose. So this applies only what keeps more, tells the other
- * differences, and does not fail for lack of a right.
+ * and operators change settings on purpose. So this applies only what keeps more, and tells that and
+ * the other differences. Where the topic goes on keeping less, the outcome is an error, unless that
+ * is the topic's own setting: an operator's change must not stop a service at its restart.
  */
 export async function reconcile(
   { admin, logger }: { readonly admin: Admin; readonly logger: ClientLogger },
   topic: CreatedTopic,
   spec: Omit<TopicSpec, 'name'>,
   { signal, validateOnly }: { readonly signal?: AbortSignal; readonly validateOnly?: boolean },
-): Promise<CreatedTopic> {
+): Promise<Outcome<CreatedTopic>> {
   const { name } = topic;
   const limits = { ...BRIEFLY, ...(signal && { signal }) };
   let differences: TopicDifference[] = [];
@@ -55,17 +76,34 @@ export async function reconcile(
         differences.push({ setting, declared, actual });
     }
   }
+  const entries = found?.entries ?? [];
+  const isOwn = ({ setting }: TopicDifference): boolean =>
+    entries.some((entry) => entry.name === setting && entry.source === 'topic');
+  const lacks = (unmet: readonly TopicDifference[]): Warning =>
+    `${name} exists without ${pairsOf(unmet).join(', ')}, and this client could not set it; change the call, or run "varve topic alter ${name} --config ${pairsOf(unmet).join(' --config ')}"`;
+  const expiring = differences.filter((each) => endsExpiry(each, entries) && !isOwn(each));
+  if (expiring.length > 0)
+    return { ...topic, differences, error: new VarveError('INVALID_CONFIG', lacks(expiring)) };
   const others = differences.filter((each) => !keepsMore(each));
   const wanted = differences.filter(keepsMore);
   if (wanted.length > 0 && !validateOnly) {
     const set = Object.fromEntries(wanted.map(({ setting, declared }) => [setting, declared]));
-    const [changed] = (await orNothing(admin.alterConfigs([{ name, set }], limits))) ?? [];
-    if (changed !== undefined && changed.error === undefined) differences = others;
-    else {
-      const pairs = Object.entries(set).map((pair) => pair.join('='));
-      const text: Warning = `${name} exists without ${pairs.join(', ')}, and this client could not set it; run "varve topic alter ${name} --config ${pairs.join(' --config ')}"`;
+    const isNeeded = !wanted.every(isOwn);
+    const cause = await failureOf(
+      admin.alterConfigs([{ name, set }], isNeeded ? { ...(signal && { signal }) } : limits),
+    );
+    if (cause === undefined) {
+      differences = others;
+      const changes = wanted.map(
+        ({ setting, declared, actual }) => `${setting} from ${actual} to ${declared}`,
+      );
+      const text: Warning = `${name} exists, and this call has raised ${changes.join(', ')}; to keep less, change the call first`;
       logger.warn({}, text);
-    }
+    } else if (isNeeded) {
+      const { code, message, retriable } = cause;
+      const error = new VarveError(code, `${lacks(wanted)}: ${message}`, { cause, retriable });
+      return { ...topic, differences, error };
+    } else logger.warn({}, lacks(wanted));
   }
   if (others.length > 0) {
     const kept = others.map(
@@ -74,5 +112,14 @@ export async function reconcile(
     const text: Warning = `${name} exists, and keeps what differs from this call: ${kept.join('; ')}; change the call, or run "varve topic alter ${name}"`;
     logger.warn({}, text);
   }
-  return differences.length === 0 ? topic : { ...topic, differences };
+  return { ...topic, ...(differences.length > 0 && { differences }), error: undefined };
+}
+
+async function failureOf(call: Promise<Outcome<object>[]>): Promise<VarveError | undefined> {
+  try {
+    return (await call)[0]?.error;
+  } catch (error) {
+    if (VarveError.is(error)) return error;
+    throw error;
+  }
 }

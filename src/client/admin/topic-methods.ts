@@ -44,7 +44,7 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
     const deleted = (await orNothing(admin.listDeletedTopics(limits))) ?? [];
     for (const text of replacedHistories(deleted.filter(({ name }) => name === topic.name)))
       calls.logger.warn({}, text);
-    return isNew ? topic : await reconcile(deps, topic, options, options);
+    return isNew ? topic : only([await reconcile(deps, topic, options, options)]);
   }
 
   async function protect(name: string, call: CallOptions): Promise<void> {
@@ -115,10 +115,10 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
     const existing = new Map<string, Outcome<CreatedTopic>>();
     for (const { error, ...found } of await admin.describeTopics(names, options)) {
       const [topic, spec] = [summaryOf(found), declared.get(found.name)!];
-      const result = error
-        ? topic
+      const outcome = error
+        ? { ...topic, error }
         : await reconcile(deps, topic, spec, { ...options, validateOnly });
-      existing.set(found.name, { ...result, error });
+      existing.set(found.name, outcome);
     }
     return outcomes.map((outcome) => existing.get(outcome.name) ?? outcome);
   }

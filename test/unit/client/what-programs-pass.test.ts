@@ -234,8 +234,29 @@ test('a topic that exists gets what keeps more, and the caller is told of the re
     { setting: 'partitionCount', declared: '6', actual: '1' },
     { setting: 'retention.ms', declared: '1d', actual: '-1' },
   ]);
-  expect(warnings()).toEqual([expect.stringContaining('partitionCount is 1, not 6')]);
+  expect(warnings()).toEqual([
+    expect.stringContaining('has raised retention.ms from 86400000 to -1'),
+    expect.stringContaining('partitionCount is 1, not 6'),
+  ]);
   await run(admin.createEventStore('s'));
   const again = admin.createEventStore('s', { configs: { 'max.message.bytes': 5_000_000 } });
   expect((await run(again)).differences).toMatchObject([{ setting: 'max.message.bytes' }]);
+});
+
+test('a declaration that would keep more is met or fails, unless the topic was set otherwise', async () => {
+  const { admin, run, failure, warnings } = await groupWorld();
+  const declare = (name, configs) => admin.createTopic({ name, configs }, { ifNotExists: true });
+  await run(declare('ids', { 'deduplication.window.ms': '1s' }));
+  const longer = { 'deduplication.window.ms': '1d' };
+  expect((await run(declare('ids', longer))).differences).toBeUndefined();
+  const compact = { 'cleanup.policy': 'compact' };
+  expect((await failure(declare('t', compact))).message).toContain('cleanup.policy=compact');
+  await run(declare('compacted', compact));
+  expect((await failure(declare('compacted', longer))).message).toContain('could not set it');
+  await run(declare('chosen', { 'cleanup.policy': 'delete' }));
+  expect((await run(declare('chosen', compact))).differences).toHaveLength(1);
+  expect(warnings()).toEqual([
+    expect.stringContaining('has raised deduplication.window.ms'),
+    expect.stringContaining('cleanup.policy is delete, not compact'),
+  ]);
 });

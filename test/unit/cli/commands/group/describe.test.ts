@@ -15,8 +15,8 @@ await run(['produce', 'orders', '--partition', '1'], { input: 'd\n' });
 
 test('a group is shown with its members and how far each partition is behind', async () => {
   await run(['group', 'reset', 'g', '--topic', 'orders:0', '--to', '1']);
-  expect((await run(['group', 'describe', 'g'])).stdout).toMatch(/^orders +1 +- +1 +1 /m);
-  // The group stores where its first member begins in orders-1, and nothing else.
+  // Its first periodic commit would store where it begins in orders-1, whose lag would then be
+  // known.
   const silent = { commit: 'manual', commitIntervalMs: 3_600_000 } as const;
   const consumer = client.consumer({ group: 'g', topics: ['orders', 'empty'], ...silent });
   for await (const _ of consumer) break;
@@ -29,7 +29,7 @@ test('a group is shown with its members and how far each partition is behind', a
     'TOPIC   PARTITION  OFFSET  END  LAG  MEMBER',
     `empty           0       -    0    0  ${member}`,
     `orders          0       1    3    2  ${member}`,
-    `orders          1       0    1    1  ${member}`,
+    `orders          1       -    1    1  ${member}`,
     'MEMBER                        CLIENT  HOST             READS',
   ]);
   expect(lines[6]).toMatch(
@@ -56,12 +56,12 @@ test('a group is shown with its members and how far each partition is behind', a
       topic: 'orders',
       topicId: expect.any(String),
       partition: 1,
-      offset: 0,
+      offset: null,
       endOffset: 1,
       lag: 1,
       memberId: member,
       metadata: '',
-      committedMs: expect.any(Number),
+      committedMs: null,
     },
   ]);
   await consumer.close();

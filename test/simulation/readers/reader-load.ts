@@ -133,6 +133,9 @@ export class ReaderLoad implements ClusterLoad {
       return async (): Promise<void> => {
         await running.close().catch(endsProgram);
         await ended;
+        await company.insist(async () => {
+          if (await reader.forgetIfNew?.(client)) owedFrom = Number.POSITIVE_INFINITY;
+        });
       };
     };
     /** A reader that has failed owes only what lies before its last result in a partition. */

@@ -11,6 +11,8 @@ export interface Reader {
   readonly needsHistory: boolean;
   /** @param work what the program does with each record */
   start(client: Client, work: () => Promise<void>): Running;
+  /** Of a group: takes back all results if it has stored no offset, as it then begins as a new one. */
+  forgetIfNew?(client: Client): Promise<boolean>;
   /** The values whose work would outlast a restart. */
   results(client: Client): Promise<readonly string[]>;
 }
@@ -19,6 +21,16 @@ export const resultsTopicOf = (topic: string): string => `${topic}.results`;
 
 const memberOf = (topic: string, kind: string) =>
   ({ ...STRINGS, topics: [topic], group: `${topic}.${kind}`, sessionTimeoutMs: 3_000 }) as const;
+
+async function hasNoOffsets(client: Client, group: string): Promise<boolean> {
+  const described = await client
+    .admin()
+    .describeGroup(group)
+    .catch((error) => {
+      if (error.code !== 'GROUP_ID_NOT_FOUND') throw error;
+    });
+  return !described?.partitions.some(({ offset }) => offset >= 0);
+}
 
 function group(topic: string): Reader {
   const values: string[] = [];
@@ -32,6 +44,11 @@ function group(topic: string): Reader {
         values.push(value!);
       });
       return { done, close: () => member.close() };
+    },
+    async forgetIfNew(client) {
+      const isNew = await hasNoOffsets(client, `${topic}.group`);
+      if (isNew) values.length = 0;
+      return isNew;
     },
     results: async () => values,
   };
@@ -49,6 +66,7 @@ function pipeline(topic: string): Reader {
       });
       return { done, close: () => done.close() };
     },
+    forgetIfNew: (client) => hasNoOffsets(client, `${topic}.pipeline`),
     results: async (client) =>
       (await readTopic(client, resultsTopicOf(topic))).map(({ value }) => value!),
   };

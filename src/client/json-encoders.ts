@@ -45,7 +45,7 @@ export type Store = JsonOptions['store'] | 'inherited';
  * By default it stores the schema's output, or fails. The input may have a secret that the schema
  * hashes or masks, or a value that it has transformed before.
  *
- * A key is stored as it was given, as its bytes decide its partition and its history.
+ * The bytes of a key decide its partition and its history, so its schema must leave it as it is.
  */
 export function schemaEncoder(
   schema: StandardSchemaProps,
@@ -103,35 +103,39 @@ export function schemaEncoder(
       throw failure(`the schema refuses the ${what}: ${describeIssues(result.issues)}`);
     const output = result.value;
     if (store === 'output') return orThrow(readable(output, output));
+    if (what === 'key' && store === undefined) {
+      if (tryJson(withGivenForms(value, output), what) !== jsonText(value, what))
+        throw failure(CHANGED_KEY);
+      return orThrow(readable(value, output));
+    }
     // The usual case: a reader's schema gets exactly what this one has just left as it was.
     if (isSamePlainJson(value, output)) return JSON.stringify(value);
     if (store === 'input') return orThrow(readable(value, output));
-    if (what !== 'key' && !(store === 'inherited' && dropsFields(value, output))) {
-      const ofOutput = readable(output, output);
-      if (typeof ofOutput === 'string') return ofOutput;
-      const unparsed = readable(withGivenForms(value, output), output);
-      if (typeof unparsed === 'string') return unparsed;
-      throw failure(`the output of the schema cannot be stored: ${ofOutput.message}; ${WAYS_OUT}`);
+    if (store === 'inherited' && dropsFields(value, output)) {
+      const change = differences(value, output).find(({ is }) => is !== undefined);
+      if (change === undefined) return orThrow(readable(value, output));
+      throw failure(
+        `the schema of the pipeline's input changes ${what}${change.place}, and does not know another field of it; give \`output.value\``,
+      );
     }
-    const obstacle = differences(value, output).find((change) =>
-      what === 'key' ? isDroppedOrFilledIn(change) : change.is !== undefined,
-    );
-    if (obstacle === undefined) return orThrow(readable(value, output));
-    throw failure(
-      `the schema ${changeOf(obstacle)} ${what}${obstacle.place}, but this ${what} is stored as it is given; give what the schema keeps, or choose with \`json(schema, { store })\``,
-    );
+    const ofOutput = readable(output, output);
+    if (typeof ofOutput === 'string') return ofOutput;
+    const unparsed = readable(withGivenForms(value, output), output);
+    if (typeof unparsed === 'string') return unparsed;
+    throw failure(`the output of the schema cannot be stored: ${ofOutput.message}; ${WAYS_OUT}`);
   };
 }
 
+const CHANGED_KEY =
+  'the schema changes the key, or the order of its fields, so two spellings would have two histories; give the key as the schema returns it, or choose with `json(schema, { store })`';
+
 const WAYS_OUT =
-  "transform the value before the write, or let each reader do so with `json(schema, { store: 'input' })`";
+  "transform the value before the write, or store it untransformed with `json(schema, { store: 'input' })`";
 
 /** The output, with the texts and numbers from which its BigInts, Dates and numbers were parsed. */
 function withGivenForms(given: unknown, output: unknown): unknown {
-  if (typeof output === 'bigint' || types.isDate(output))
-    return typeof given === 'string' || typeof given === 'number' ? given : output;
   if (given === output) return output;
-  if (typeof given === 'string' && Number(given) === output) return given;
+  if (isParsed(given, output)) return given;
   if (Array.isArray(given) && Array.isArray(output))
     return output.map((item, at) => withGivenForms(given[at], item));
   if (!hasFields(given) || !hasFields(output) || !isPlain(output)) return output;
@@ -140,21 +144,16 @@ function withGivenForms(given: unknown, output: unknown): unknown {
   );
 }
 
-/** Any default counts: one from the clock looks constant while a value is checked. */
-const isDroppedOrFilledIn = ({ was, is }: Difference): boolean =>
-  is === undefined || was === undefined || was === null || hidesFields(was, is);
+/** Whether the output says all that was given. A hash, or a date cut to its year, does not. */
+function isParsed(given: unknown, output: unknown): boolean {
+  if (typeof given !== 'string' && typeof given !== 'number') return false;
+  if (types.isDate(output)) return new Date(given).getTime() === output.getTime();
+  if (typeof output === 'bigint') return /^-?\d+$/.test(`${given}`) && BigInt(given) === output;
+  return Number(given) === output;
+}
 
 export const dropsFields = (input: unknown, output: unknown): boolean =>
   !isSamePlainJson(input, output) && differences(input, output).some(({ is }) => is === undefined);
-
-/** If the schema replaces a whole object or list, nobody can tell which of its fields it keeps. */
-const hidesFields = (was: unknown, is: unknown): boolean =>
-  Array.isArray(was)
-    ? was.some((item) => hidesFields(item, undefined))
-    : hasFields(was) && !hasFields(is);
-
-const changeOf = ({ was, is }: Difference): string =>
-  is === undefined ? 'drops' : was === undefined || was === null ? 'fills in' : 'replaces';
 
 const isSameJson = (one: unknown, other: unknown): boolean =>
   lostInJson(one) === undefined &&

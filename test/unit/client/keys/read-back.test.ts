@@ -55,6 +55,8 @@ test.each([
   ['a hash', z.string().transform((text) => hash('sha256', text)), 'secret'],
   ['a digest', z.string().transform((text) => hash('sha256', text, 'buffer')), 'secret'],
   ['a mask', z.string().transform((card) => ({ last: card.slice(-4) })), '42421234'],
+  ['an id', z.string().transform((text) => BigInt(text.length)), '078-05-1120'],
+  ['a year', z.iso.date().transform((day) => new Date(day.slice(0, 4))), '1984-07-23'],
   ['nothing', z.string().transform(() => null), 'secret'],
   ['another amount', z.number().transform((euros) => euros * 100), 1250],
 ])('what a schema turns into %s is not stored', (_, field, given) => {
@@ -94,11 +96,17 @@ test('an instance with a private field is refused, also beside public ones', () 
   );
 });
 
-test('no schema changes the bytes of a key by default', () => {
+test('a key is refused unless its schema leaves it as it is', () => {
   const stored = (schema, key) => Buffer.from(encoderOf(schema, 'key')(key)).toString();
-  const pair = z.object({ a: z.string().toLowerCase(), b: z.number() });
-  expect(stored(pair, { b: 1, a: 'ANN' })).toBe('{"b":1,"a":"ANN"}');
-  expect(() => stored(pair, { a: 'ann', b: 1, c: 2 })).toThrow('drops key.c');
+  const pair = z.object({ a: z.string().toLowerCase(), b: z.string().transform(BigInt) });
+  expect(stored(pair, { a: 'ann', b: '1' })).toBe('{"a":"ann","b":"1"}');
+  for (const key of [
+    { a: 'ANN', b: '1' },
+    { b: '1', a: 'ann' },
+    { a: 'ann', b: '1', c: 2 },
+  ])
+    expect(() => stored(pair, key)).toThrow('the schema changes the key');
+  expect(stored(json(pair, { store: 'input' }), { b: '1', a: 'A' })).toBe('{"b":"1","a":"A"}');
 });
 
 test('the output of a schema can be stored instead, if it reads back unchanged', async () => {

@@ -26,6 +26,8 @@ const wordsOf = (text: string): string[] =>
 /** Whether the call applies a declared setting. */
 function keepsMore({ setting, declared, actual = '' }: TopicDifference): boolean {
   if (setting === 'deletion.protection') return meaningOf(declared) === 'true';
+  if (setting === 'cleanup.policy')
+    return meaningOf(declared) === 'compact' && meaningOf(actual) === 'compact,delete';
   if (!['retention.ms', 'retention.bytes', DEDUPLICATION_WINDOW].includes(setting)) return false;
   const [wanted = 0, present = -1] = [declared, actual].map(quantityOf);
   return present >= 0 && (wanted === -1 || wanted > present);
@@ -81,7 +83,9 @@ export async function reconcile(
     entries.some((entry) => entry.name === setting && entry.source === 'topic');
   const lacks = (unmet: readonly TopicDifference[]): Warning =>
     `${name} exists without ${pairsOf(unmet).join(', ')}, and this client could not set it; change the call, or run "varve topic alter ${name} --config ${pairsOf(unmet).join(' --config ')}"`;
-  const expiring = differences.filter((each) => endsExpiry(each, entries) && !isOwn(each));
+  const expiring = differences.filter(
+    (each) => endsExpiry(each, entries) && !isOwn(each) && !keepsMore(each),
+  );
   if (expiring.length > 0)
     return { ...topic, differences, error: new VarveError('INVALID_CONFIG', lacks(expiring)) };
   const others = differences.filter((each) => !keepsMore(each));

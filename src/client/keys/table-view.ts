@@ -5,6 +5,7 @@ import type { ConsumerRecord, RecordPlace } from '../api/records.ts';
 import type * as api from '../api/table.ts';
 import type { TableEntry } from '../api/table.ts';
 import { DecodeRetries } from '../consumer/decode-retries.ts';
+import { plainCopy } from '../differences.ts';
 import { closedError } from '../errors.ts';
 import { handled, isPromise } from '../is-promise.ts';
 import { type AppendOption, applyAppend, type Projection } from '../replay/projection.ts';
@@ -93,13 +94,13 @@ export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, 
     const row = this.#rows.get(this.#reading.codec.key(key).name);
     if (row === undefined) return ABSENT;
     const { value, version } = readable(row);
-    return { value: value as Value, version };
+    return { value: plainCopy(value) as Value, version };
   }
 
   *[Symbol.iterator](): Generator<{ key: Key; value: Value; version: number }, void, undefined> {
     for (const row of this.#rows.values()) {
       const { key, value, version } = readable(row);
-      yield { key: key as Key, value: value as Value, version };
+      yield { key: key as Key, value: plainCopy(value) as Value, version };
     }
   }
 

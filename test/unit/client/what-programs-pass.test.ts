@@ -243,6 +243,31 @@ test('a topic that exists gets what keeps more, and the caller is told of the re
   expect((await run(again)).differences).toMatchObject([{ setting: 'max.message.bytes' }]);
 });
 
+test('a declaration takes `delete` out of a compacted topic', async () => {
+  const { admin, run } = await groupWorld();
+  const declare = (policy) =>
+    run(
+      admin.createTopic(
+        { name: 'c', configs: { 'cleanup.policy': policy } },
+        { ifNotExists: true },
+      ),
+    );
+  await declare('compact,delete');
+  await declare('compact');
+  expect((await declare('compact,delete')).differences).toMatchObject([{ actual: 'compact' }]);
+});
+
+test('a view gives each caller its own value', async () => {
+  const { client, admin, run } = await groupWorld();
+  await run(admin.createTable('stock'));
+  const table = client.table('stock', { value: 'json' });
+  await run(table.put('a', { n: 3 }));
+  const view = await run(table.view());
+  view.get('a').value.n -= 5;
+  for (const { value } of view) value.n -= 5;
+  expect(view.get('a').value).toEqual({ n: 3 });
+});
+
 test('a declaration that would keep more is met or fails, unless the topic was set otherwise', async () => {
   const { admin, run, failure, warnings } = await groupWorld();
   const declare = (name, configs) => admin.createTopic({ name, configs }, { ifNotExists: true });

@@ -420,8 +420,16 @@ class Client implements api.Client {
 
   #beginClose(options: CloseOptions | undefined): Promise<void> {
     // Runs on every call, so that a member knows not to wait for the handler that calls `close`.
-    const workers = [...this.#open].filter(isWorker).map((one) => one.close(options));
-    const outcomes = workers.length === 0 ? undefined : Promise.allSettled(workers);
+    const closeAll = (isChosen: (one: Closable) => boolean): Outcomes | undefined => {
+      const closed = [...this.#open].filter(isChosen).map((one) => one.close(options));
+      return closed.length === 0 ? undefined : Promise.allSettled(closed);
+    };
+    // Handlers may read projections, and wait for them, to their end.
+    const outcomes =
+      closeAll(hasHandlers)?.then(async (first) => [
+        ...first,
+        ...((await closeAll(isProjection)) ?? []),
+      ]) ?? closeAll(isProjection);
     // Likewise for the function of a transaction.
     for (const one of this.#open)
       if (one instanceof TransactionalProducer && isInTransactionOf(one)) void one.close(options);
@@ -440,10 +448,7 @@ class Client implements api.Client {
   }
 
   /** Closes everything, also if something fails to close, and then throws the first failure. */
-  async #close(
-    ofWorkers: Promise<PromiseSettledResult<void>[]> | undefined,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async #close(ofWorkers: Outcomes | undefined, signal: AbortSignal): Promise<void> {
     const outcomes = ofWorkers === undefined ? [] : await ofWorkers;
     if (this.#keys?.hasTasks) await this.#keys.finishTasks(signal);
     this.#isClosed = true;
@@ -464,11 +469,13 @@ const isTransactional = (options: object): options is { readonly transactionalId
 /** The projections behind the views of tables. Handlers and commands may use them to the end. */
 const views = new WeakSet<Closable>();
 
-const isWorker = (one: Closable): boolean =>
-  !views.has(one) &&
-  [GroupConsumer, RunningPipeline, Queue, Projection, DatabaseProjection].some(
-    (kind) => one instanceof kind,
-  );
+type Outcomes = Promise<PromiseSettledResult<void>[]>;
+
+const hasHandlers = (one: Closable): boolean =>
+  [GroupConsumer, RunningPipeline, Queue].some((kind) => one instanceof kind);
+
+const isProjection = (one: Closable): boolean =>
+  !views.has(one) && (one instanceof Projection || one instanceof DatabaseProjection);
 
 /** Every client begins here, so none talks to a cluster that is too old. */
 export async function openClient(options: ClientOptions, ports: ClientPorts): Promise<api.Client> {

@@ -8,6 +8,7 @@ import { argumentError, VarveError } from '../errors.ts';
 import type { Election } from '../group/election.ts';
 import { text, wholeNumber } from '../options.ts';
 import { type AnyReplay, DatabaseFeed, type WriterDeps } from './database-feed.ts';
+import { checkDroppedTopics } from './dropped-topics.ts';
 import { Fenced, FencedStore, isMistake, type Stored, Unreachable } from './fenced-store.ts';
 import { LagReport, reportUnread } from './lag-report.ts';
 import { type ProjectionDeps, withVersion } from './projection.ts';
@@ -251,11 +252,13 @@ export class ElectedWriter {
     let stored = loaded;
     // Rows without a checkpoint would count twice.
     let mustClear = stored.checkpoint === undefined || !this.#canResume(stored.checkpoint);
-    if (mustClear && stored.checkpoint && stored.checkpoint.version === this.#options.version)
+    if (mustClear && stored.checkpoint && stored.checkpoint.version === this.#options.version) {
+      await checkDroppedTopics(this.#deps.admin, stored.checkpoint, this.#deps.topics);
       this.#deps.logger.warn(
         {},
         'the rows are from a topic that this instance does not read, so it rebuilds them',
       );
+    }
     const write = async (batch: Batch, replay: AnyReplay): Promise<void> => {
       // The old rows stay until the log has given records in their place, or has none.
       if (mustClear && batch.records.length === 0 && !replay.isLive) return;

@@ -17,6 +17,7 @@ import { handled, isPromise } from '../is-promise.ts';
 import { closeWith, milliseconds, onlyKnown } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import type { ClientLogger } from '../warnings.ts';
+import { checkDroppedTopics } from './dropped-topics.ts';
 import { Milestones } from './milestones.ts';
 import { RecordWaits } from './record-waits.ts';
 import { checkpointsOf, MissedTombstones, type Replay } from './replay.ts';
@@ -276,9 +277,15 @@ export class Projection<State> implements api.Projection<State> {
   }
 
   async #run(): Promise<void> {
-    const { initial, store } = this.#options;
+    const { initial, store, version } = this.#options;
     const loaded = await runCommitting(() => store?.load());
     const saved = loaded && this.#canResume(loaded.checkpoint) ? loaded : undefined;
+    if (
+      saved === undefined &&
+      loaded?.checkpoint !== undefined &&
+      loaded.checkpoint.version === version
+    )
+      await checkDroppedTopics(this.#deps.admin, loaded.checkpoint, this.#deps.topics);
     this.#savedAt = saved && JSON.stringify(saved.checkpoint);
     if (saved !== undefined) this.#state = saved.state as State;
     if (store !== undefined && !this.#closing.hasBegun) this.#saveLater();

@@ -344,6 +344,54 @@ test('a state is rebuilt if it includes a topic that is no longer read', async (
   expect(saves.map(({ state }) => state)).toEqual([2, 5, 2, 3]);
 });
 
+test('a state is kept if a topic that it no longer reads has lost records', async () => {
+  const { client, cluster, send, run } = await groupWorld(1, NO_RETENTION);
+  await cluster.addTopic('u');
+  await send([1, 2]);
+  await cluster.fill('u', 0, 1);
+  const db = new MemoryDatabase();
+  const saves = [];
+  const store = { load: async () => saves.at(-1), save: async (next) => void saves.push(next) };
+  const start = (topic, version) =>
+    [
+      client.projection(topic, { version, store, initial: 0, apply: (count) => count + 1 }),
+      client.databaseProjection(topic, {
+        version,
+        name: 'n',
+        store: db.store,
+        clear: (tx) => tx.rows.splice(0),
+        write: (records, tx) => tx.rows.push(...records),
+      }),
+    ].map((each) => each.caughtUp.finally(() => each.close()));
+  await run(Promise.all(start('t', 1)));
+  await cluster.deleteRecords('t', 0, 2);
+  for (const { reason } of await run(Promise.allSettled(start('u', 1))))
+    expect(reason.message).toContain('change `version`');
+  expect([saves.at(-1).state, db.rows.length]).toEqual([2, 2]);
+  await run(Promise.all(start('u', 2)));
+  expect([saves.at(-1).state, db.rows.length]).toEqual([1, 1]);
+});
+
+test('a client closes its projections after the handlers that use them', async () => {
+  const { client, send, run, pass, join } = await groupWorld(1, NO_RETENTION);
+  const counter = client.projection('t', { initial: 0, apply: (count) => count + 1 });
+  const producer = client.producer();
+  const gate = Promise.withResolvers();
+  await send([1]);
+  const counts = [];
+  const running = join().run(async () => {
+    await gate.promise;
+    await counter.reached(await producer.send({ topic: 't', value: '2' }));
+    counts.push(counter.state);
+  });
+  await pass(3_000);
+  const closing = client.close();
+  await pass(100);
+  gate.resolve();
+  await run(Promise.all([running, closing]));
+  expect(counts).toEqual([2]);
+});
+
 test('a projection saves that it has passed an aborted transaction', async () => {
   const { client, cluster, send, run, pass } = await groupWorld(1, NO_RETENTION);
   await send([1]);

@@ -19,7 +19,11 @@ async function rawCall(address: string) {
   const headers = { ':method': 'POST', ':path': STREAM, 'content-type': 'application/grpc' };
   const call = session.request(headers).on('error', () => {});
   await once(session, 'remoteSettings');
-  return { call, windowKib: () => Math.round(session.remoteSettings.initialWindowSize / 1024) };
+  return {
+    call,
+    session,
+    windowKib: () => Math.round(session.remoteSettings.initialWindowSize / 1024),
+  };
 }
 
 function frameOf(bytes: number): Buffer {
@@ -35,8 +39,11 @@ test('connections share the windows, and a busy one among idle ones gets a whole
   const all = [first];
   while (all.length < 16) all.push(await rawCall(listener.address));
   await until('all have their share', () => all.every(({ windowKib }) => windowKib() === 256));
+  // A slow round trip widens the window further, and it may be over between two looks.
+  const windows = [];
+  first.session.on('remoteSettings', () => windows.push(first.windowKib()));
   first.call.write(Buffer.concat([frameOf(MIB), Buffer.alloc(MIB)]));
-  await until('the busy one has more', () => first.windowKib() === 2048);
+  await until('the busy one has more', () => windows.some((kib) => kib >= 2048));
   expect(all[1].windowKib()).toBe(256);
   await until('it is idle again', () => first.windowKib() === 256);
 });

@@ -292,10 +292,15 @@ export class GroupOffsets {
   }
 
   /** See `addedPartitions`. */
-  listAdded(groupId: string, names: readonly string[]): TopicPartition[] {
+  listAdded(
+    groupId: string,
+    names: readonly string[],
+    matched: readonly string[] = [],
+  ): TopicPartition[] {
     const image = this.#deps.image();
-    const topics = names.flatMap((name) => topicByName(image, name) ?? []);
-    return addedPartitions(this.#runtime.committed, groupId, image, topics);
+    const all = [...new Set([...names, ...matched])];
+    const topics = all.flatMap((name) => topicByName(image, name) ?? []);
+    return addedPartitions(this.#runtime.committed, groupId, image, topics, new Set(matched));
   }
 
   /**
@@ -304,11 +309,14 @@ export class GroupOffsets {
    */
   beginAdded(groupId: string): TopicPartition[] {
     const group = this.#runtime.latest.modern.get(groupId);
-    const names = [...(group?.subscriptions.values() ?? [])].flatMap(({ names, expression }) => [
-      ...names,
-      ...(group!.expressions.get(expression ?? '')?.topics ?? []),
-    ]);
-    const added = this.listAdded(groupId, [...new Set(names)]);
+    const subscriptions = [...(group?.subscriptions.values() ?? [])];
+    const added = this.listAdded(
+      groupId,
+      subscriptions.flatMap(({ names }) => [...names]),
+      subscriptions.flatMap(({ expression }) => [
+        ...(group!.expressions.get(expression ?? '')?.topics ?? []),
+      ]),
+    );
     const firsts = added.map((partition) => ({ partition, offset: 0 }));
     if (added.length > 0) storeFirstOffsets(this.#runtime, this.#deps, groupId, firsts);
     return added;

@@ -65,6 +65,38 @@ test('so does a group with a pattern, for a topic that was created while it was 
   expect(message).toContain('--topic t2:0 --to earliest');
 });
 
+test.each(['group', 'queue'])('a %s may add a young topic that has lost records', async (kind) => {
+  const { cluster, client, admin, run, reset, pass, join } = await behind();
+  await reset(3);
+  await pass(1_000);
+  await cluster.addTopic('t2');
+  const producer = client.producer();
+  await run(producer.send({ topic: 't2', value: '1' }));
+  await run(admin.alterConfigs([{ name: 't2', set: { 'retention.ms': '1000' } }], { force: true }));
+  await pass(45_000);
+  await run(admin.alterConfigs([{ name: 't2', set: { 'retention.ms': '-1' } }]));
+  await run(producer.send({ topic: 't2', value: '2' }));
+  const topics = ['t', 't2'];
+  if (kind === 'queue') await run(admin.createQueue('g', { topics }));
+  const offsets: number[] = [];
+  const reader = kind === 'queue' ? client.queue('g') : join({ topics });
+  void reader.run(({ offset }) => void offsets.push(offset));
+  await pass(5_000);
+  expect(offsets).toEqual([1]);
+});
+
+test('a commit in another topic does not hide an added partition', async () => {
+  const { cluster, admin, run, reset, send, pass, expire, stop } = await behind();
+  await reset(3);
+  await cluster.growTopic('t', 2);
+  await cluster.addTopic('other');
+  await pass(1_000);
+  await run(admin.resetGroupOffsets('g', [{ topic: 'other', partition: 0, to: { offset: 0 } }]));
+  await send([3, 4], () => ({ partition: 1 }));
+  await expire();
+  expect((await stop()).message).toContain('--topic t:1 --to earliest');
+});
+
 test('a queue does not take over a group that was passed in an added partition', async () => {
   const { cluster, admin, reset, send, expire, failure } = await behind();
   await reset(3);

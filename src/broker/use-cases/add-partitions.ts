@@ -1,6 +1,7 @@
 import type { ChangedTopic, NewPartitions } from '../../controller/topics/change-topics.ts';
 import { hasVersions } from '../../controller/topics/keyed-topics.ts';
 import {
+  activeStandby,
   COORDINATOR_TOPICS,
   metadataLevel,
   type TopicImage,
@@ -12,10 +13,14 @@ import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
 import { counted } from '../../model/quantities.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import { logConfigOf } from '../../replication/dynamic-settings.ts';
+import { MAX_LISTED } from '../../rpc/api/schedule-service.ts';
 import { hasRecords } from './kept-records.ts';
 import { describeJobs, type JobCount } from './remaining-jobs.ts';
 import { onGroup } from './rights.ts';
 import { allowedItems, type Context } from './use-case.ts';
+
+/** The search for a scheduled record with a key ends after so many pages. */
+const MAX_PAGES = 10;
 
 /** What the caller lets the moving keys break. */
 export type Confirmed = 'all' | 'compaction';
@@ -42,9 +47,13 @@ export async function addPartitions(
   for (const wanted of isChecked ? topics : []) {
     const topic = topicByName(metadata.image, wanted.name);
     if (topic === undefined || !mayGrow(topic, wanted)) continue;
+    const guardsCompaction = confirmed !== 'compaction' && isCompacted(context, topic);
+    const guardsKeys = guardsCompaction || orderedQueuesOf(context, topic).length > 0;
     const losses = [
+      // First, as a record that is delivered meanwhile then counts below.
+      ...(guardsKeys ? await strandedSchedules(context, topic) : []),
       ...(await brokenOrders(context, topic, jobsOf)),
-      ...(confirmed === 'compaction' ? [] : await brokenCompaction(context, topic)),
+      ...(guardsCompaction ? await brokenCompaction(context, topic) : []),
     ];
     if (losses.length > 0)
       refusals.set(
@@ -70,15 +79,45 @@ const mayGrow = (topic: TopicImage, { totalCount }: NewPartitions): boolean =>
 
 type JobsOf = (queue: string, topic: string) => Promise<JobCount>;
 
+const orderedQueuesOf = ({ metadata }: Context, { name: topic }: TopicImage): string[] =>
+  [...metadata.image.queues.values()]
+    .filter(({ ordersKeys, topics }) => ordersKeys && topics.includes(topic))
+    .map(({ name }) => name);
+
+const isCompacted = ({ metadata, topicDefaults }: Context, { configs }: TopicImage): boolean =>
+  logConfigOf(metadata.image, configs, topicDefaults).config.cleanupPolicy.includes('compact');
+
+/** A record gets its partition when it is scheduled. */
+async function strandedSchedules(
+  { metadata, schedules }: Context,
+  { name: topic }: TopicImage,
+): Promise<string[]> {
+  if (activeStandby(metadata.image)) return [];
+  let cursor = '';
+  for (let pages = 0; pages < MAX_PAGES; pages++) {
+    const page = await schedules
+      .list({ topic, id: '', limit: MAX_LISTED, cursor })
+      .catch((error) => {
+        throw error instanceof ApiError ? unknown(`${topic} has scheduled records`) : error;
+      });
+    if (page.schedules.some(({ key }) => key)) break;
+    if (page.cursor === '') return [];
+    ({ cursor } = page);
+  }
+  return [
+    'scheduled records with these keys would still arrive in the old ones; cancel them first, and schedule them again afterwards',
+  ];
+}
+
 async function brokenOrders(
   context: Context,
-  { name: topic }: TopicImage,
+  grown: TopicImage,
   jobsOf: JobsOf,
 ): Promise<string[]> {
-  const { metadata, access, caller } = context;
+  const { access, caller } = context;
+  const { name: topic } = grown;
   const losses: string[] = [];
-  for (const { name, ordersKeys, topics } of metadata.image.queues.values()) {
-    if (!ordersKeys || !topics.includes(topic)) continue;
+  for (const name of orderedQueuesOf(context, grown)) {
     const queue = access.shows(caller, onGroup('Describe', name)) ? `queue ${name}` : 'a queue';
     const { count, isComplete } = await jobsOf(name, topic);
     if (count > 0)
@@ -90,13 +129,7 @@ async function brokenOrders(
   return losses;
 }
 
-async function brokenCompaction(
-  context: Context,
-  { name, configs }: TopicImage,
-): Promise<string[]> {
-  const { metadata, topicDefaults } = context;
-  const { cleanupPolicy } = logConfigOf(metadata.image, configs, topicDefaults).config;
-  if (!cleanupPolicy.includes('compact')) return [];
+async function brokenCompaction(context: Context, { name }: TopicImage): Promise<string[]> {
   const has = await hasRecords(context, name);
   if (has === undefined) throw unknown(`${name} has records`);
   return has

@@ -85,6 +85,7 @@ export const WARNING_PHRASES = [
   // Admin
   'loses the last user who may work on',
   'keeps its filter, which this call omits',
+  'loses its filter, which this call omits',
   'a history waits to be undeleted',
   'and this client could not set it',
   'exists, and this call has raised',

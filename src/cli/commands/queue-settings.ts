@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { QueueChanges, QueueRate, QueueSettings } from '../../client/main.ts';
+import type { Warning } from '../../model/client-warnings.ts';
 import { printable } from '../../model/printable.ts';
 import { planQueueChange } from '../../operations/queue-plan.ts';
 import { addAdminOptions } from '../arguments/declare.ts';
@@ -41,6 +42,8 @@ const HEAD = [
   'CONCURRENCY',
   'PRIORITIES',
 ];
+
+const LOSES_FILTER: Warning = 'loses its filter, which this call omits';
 
 const CREATE_HELP = `
 A queue that exists gets these settings. It keeps all others, its other topics, its pause, and what "varve queue alter" has set. "varve queue alter --unset" removes a setting.
@@ -93,9 +96,19 @@ export function addQueueSettings(noun: Command, context: CommandContext): void {
       ...defined({ holdRetention }),
     };
     const onWarning = (text: string): void => context.errors.tell(`warning: ${printable(text)}\n`);
-    await withAdmin(context, options, async (admin, call) =>
-      resultOf(await admin.createQueue(name, spec, { ...call, onWarning }), 'is ready'),
-    );
+    await withAdmin(context, options, async (admin, call) => {
+      if (spec.filter === undefined) {
+        const warnings: string[] = [];
+        const note = (text: string): void => void warnings.push(text);
+        await admin.createQueue(name, spec, { ...call, validateOnly: true, onWarning: note });
+        if (warnings.some((text) => text.includes(LOSES_FILTER)))
+          throw new CommandError(
+            ExitCode.refused,
+            `queue ${name} would lose its filter, as it once had none; repeat its --key and --header, or use "varve queue alter ${name}", where --unset filter removes it`,
+          );
+      }
+      return resultOf(await admin.createQueue(name, spec, { ...call, onWarning }), 'is ready');
+    });
   });
 
   const alter = noun

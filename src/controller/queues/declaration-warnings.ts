@@ -9,6 +9,8 @@ import { warningsOfCopies } from './store-copies.ts';
 /** What a `createQueue` has asked for, and has not got. */
 export interface Declaration {
   readonly filter: QueueFilter | undefined;
+  /** The request omits the filter, which counts as the queue's earlier state without one. */
+  readonly isFilterImplied: boolean;
   /** The topics that the queue keeps, although the request does not name them. */
   readonly left: readonly string[];
   /** The settings that keep the value of an `alterQueue`. */
@@ -19,7 +21,7 @@ export interface Declaration {
 export function* warningsOfDeclaration(
   image: MetadataImage,
   before: QueueImage,
-  { filter, left, overruled }: Declaration,
+  { filter, isFilterImplied, left, overruled }: Declaration,
 ): Generator<Warning | QueueNote> {
   const { name } = before;
   const after = image.queues.get(name)!;
@@ -29,6 +31,8 @@ export function* warningsOfDeclaration(
     yield `queue ${name} keeps the value of ${setting} that alterQueue has set; to let createQueue set it again, run: varve queue alter ${name} --unset ${setting}`;
   if (!filter && !after.altered?.includes('filter') && !covers(after.filter, ALL_RECORDS))
     yield `queue ${name} keeps its filter, which this call omits; to remove it, pass \`filter: {}\`, or run: varve queue alter ${name} --unset filter`;
+  if (isFilterImplied && !covers(before.filter, ALL_RECORDS) && covers(after.filter, ALL_RECORDS))
+    yield `queue ${name} loses its filter, which this call omits: it once had none, so this counts as a rollback, and it takes all records; if that is wrong, declare the filter again`;
   if (filter && !after.altered?.includes('filter') && !covers(filter, after.filter))
     yield `this call declares an earlier filter of queue ${name}, as an old instance does during a deploy, so the queue keeps the jobs of its newer filter; to go back to this filter, pass \`force: true\` (--force)`;
   if (metadataLevel(image) < KEPT_JOBS_LEVEL) yield* lossesBeforeUpgrade(before, after, filter);

@@ -80,9 +80,11 @@ test('a rollback gets its jobs even if no single filter takes those of both vers
 });
 
 test('a rollback to a version without a filter gets all records again', async () => {
-  const { declare, sendKind, work, pass } = await world();
+  const { declare, sendKind, work, pass, warnings } = await world();
   await declare(only('charge'));
   await declare({});
+  await declare({});
+  expect(warnings()).toEqual([expect.stringContaining('loses its filter')]);
   await sendKind('refund');
   const { seen } = work();
   await pass(500);

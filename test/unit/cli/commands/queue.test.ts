@@ -289,3 +289,15 @@ test('--stacks prints the stack traces of jobs and dead letters, escaped', async
       .poll(async () => (await queue(`${list} buggy --stacks`)).stdout)
       .toMatch(/:\n {2}Error: \\u001b\[2J\n +at .*queue\.test\.ts/);
 });
+
+test('create does not remove the filter of a queue that once had none', async () => {
+  for (const filter of ['', ' --header type=refund'])
+    await queue(`create once --topic post${filter}`);
+  const { code, stderr } = await queue('create once --topic post --attempts 10');
+  expect([code, stderr]).toEqual([4, expect.stringContaining('--unset filter')]);
+  expect(await client.admin().describeQueue('once')).toMatchObject({
+    filter: { headers: { type: ['refund'] } },
+    attempts: 5,
+  });
+  await queue('delete once --yes');
+});

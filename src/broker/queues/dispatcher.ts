@@ -14,6 +14,7 @@ import type { Partition } from '../../replication/partition.ts';
 import type {
   QueuePartition as Description,
   KeyBacklog,
+  QueueStart,
 } from '../../rpc/generated/varve/v1/admin.ts';
 import { largestBacklogs } from './key-backlogs.ts';
 import { RENEWAL_MS } from './leader-gate.ts';
@@ -166,6 +167,16 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       ...each,
       obstacle: each.obstacle || this.#obstacleOf(each),
     }));
+  }
+
+  /** Asks the partitions one at a time, as each may need to read batches. */
+  async listOvertaken(): Promise<QueueStart[]> {
+    const overtaken: QueueStart[] = [];
+    for (const partition of [...this.#partitions.values()]) {
+      const job = await partition.findOvertaken();
+      if (job !== undefined) overtaken.push(job);
+    }
+    return overtaken;
   }
 
   backlogs(): Promise<KeyBacklog[]> {

@@ -114,6 +114,7 @@ export class Queues implements TopicListener {
         hasWorkers: this.workersOf(name).some((each) => each instanceof WorkerSession),
         partitions: await this.describe(name),
         backlogs: [],
+        overtaken: await this.#dispatcherOf(name).listOvertaken(),
         ends: ledEnds(replicas, name),
       }),
       allowJobs: (request) => this.coordinator.allow(request),

@@ -38,7 +38,7 @@ export async function describeAtLeaders(
   image: MetadataImage,
   queue: QueueImage,
   peers: QueuePeers,
-): Promise<Omit<DescribeLedQueueResponse, 'ends'> & { readonly isWhole: boolean }> {
+): Promise<Omit<DescribeLedQueueResponse, 'ends' | 'overtaken'> & { readonly isWhole: boolean }> {
   const { name, leaderIds } = describeQueue(image, queue);
   const responses = await askAll(leaderIds, peers, (peer) => peer.describeLedQueue({ name }));
   return {

@@ -6,7 +6,7 @@ import { partitionName } from '../../model/ids.ts';
 import type { CreateQueueRequest, QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
 import { UNEXPIRED } from '../queues/led-starts.ts';
 import { findStarts } from '../share/queue-leaders.ts';
-import { backlogsOf } from './queue-filters.ts';
+import { askLeaders } from './queue-filters.ts';
 import type { Context } from './use-case.ts';
 
 /** The most commands in a refusal. */
@@ -65,18 +65,27 @@ export async function checkNotTakenOver(context: Context, name: string): Promise
   );
   if (shared.length === 0 || hasMoved) return;
   const read = new Set(shared.map(({ partition }) => partition.topic));
-  const resets = (await backlogsOf(context, name))
-    .filter((each) => read.has(each.topic) && each.from > (firsts.get(partitionName(each)) ?? 0))
+  const answers = await askLeaders(context, name);
+  const resets = answers
+    .flatMap(({ partitions }) => partitions)
+    .filter(
+      (each) => read.has(each.topic) && each.startOffset > (firsts.get(partitionName(each)) ?? 0),
+    )
     .map(
-      ({ topic, partition, from }) =>
-        `"varve group reset ${name} --topic ${topic}:${partition} --to ${from}"`,
+      ({ topic, partition, startOffset }) =>
+        `"varve group reset ${name} --topic ${topic}:${partition} --to ${startOffset}"`,
     );
-  if (resets.length === 0) return;
+  const overtaken = answers.flatMap((each) => each.overtaken).find(({ topic }) => read.has(topic));
+  if (resets.length === 0 && overtaken === undefined) return;
   const more =
     resets.length > MAX_NAMED
       ? `, and likewise for each START-OFFSET of "varve queue describe ${name}"`
       : '';
-  const detail = `queue ${name} has taken over from group ${name}, which would repeat its finished jobs; to go back to the group, stop the workers, run ${resets.slice(0, MAX_NAMED).join(', ')}${more}, and delete the queue`;
+  const run = resets.length > 0 ? `run ${resets.slice(0, MAX_NAMED).join(', ')}${more}, ` : '';
+  const repeats = overtaken
+    ? `. In ${partitionName(overtaken)} the group then still repeats what is finished after the unfinished job at offset ${overtaken.offset}; to avoid that, let the workers finish or reject such jobs first`
+    : '';
+  const detail = `queue ${name} has taken over from group ${name}, which would repeat its finished jobs; to go back to the group, stop the workers, ${run}and delete the queue${repeats}`;
   throw new ApiError(Errors.POLICY_VIOLATION, detail);
 }
 

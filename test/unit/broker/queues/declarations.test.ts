@@ -332,3 +332,35 @@ test('after a rollback, a group does not repeat what its queue has finished', as
   await pass(10_000);
   expect(offsets).toEqual([2]);
 });
+
+test.each([
+  ['is refused if later jobs are finished', 2],
+  ['joins if all jobs have failed', 0],
+])('behind a failing job, a group that returns %s', async (_, finished) => {
+  const { cluster, client, admin, run, failure, pass, send } = await world();
+  await send([0]);
+  await run(admin.resetGroupOffsets('g', [{ topic: 't', partition: 0, to: { offset: 1 } }]));
+  await run(admin.createQueue('g', { topics: ['t'], attempts: 100 }));
+  const producer = client.producer({ transactionalId: 'x' });
+  for (const value of ['1', '2', '3'])
+    await run(producer.transaction((tx) => tx.send({ topic: 't', value })));
+  const queue = client.queue('g');
+  void queue.run({ onError() {} }, ({ offset }) => {
+    if (offset === 1 || finished === 0) throw new Error('bug');
+  });
+  await pass(2_000);
+  await run(queue.close());
+  await cluster.killNode(1);
+  await cluster.startNode(1);
+  await pass(10_000);
+  const join = () => client.consumer({ group: 'g', topics: ['t'] });
+  if (finished > 0) {
+    const { message } = await failure(Array.fromAsync(join()));
+    expect(message).toMatch(/stop the workers, and delete the queue. In t-0 /);
+    await run(admin.deleteQueue('g', { force: true }));
+  }
+  const offsets: number[] = [];
+  void join().run(({ offset }) => void offsets.push(offset));
+  await pass(10_000);
+  expect(offsets).toEqual([1, 3, 5]);
+});

@@ -85,6 +85,7 @@ export interface DescribeLedQueueResponse {
   readonly partitions: readonly QueuePartition[];
   readonly hasWorkers: boolean;
   readonly ends: readonly QueueStart[];
+  readonly overtaken: readonly QueueStart[];
 }
 
 export interface FindQueueStartsRequest {

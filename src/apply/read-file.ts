@@ -1,6 +1,5 @@
 import type { Quota } from '../client/api/admin-access.ts';
 import { VarveError } from '../client/errors.ts';
-import { byteUnits, parseQuantity, timeUnits } from '../config/units.ts';
 import { MAX_FILE_BYTES, mistake, parseYaml, type Value } from '../config/yaml-value.ts';
 import { checkAcl } from '../controller/access/acls.ts';
 import { checkEntity } from '../controller/access/quotas.ts';
@@ -16,6 +15,7 @@ import { canonicalAddress } from '../model/hosts.ts';
 import type { Refusal } from '../model/refusal.ts';
 import { COMPRESSION_ACTIVE } from '../model/topic-compression.ts';
 import { keyedKind } from '../model/topic-kinds.ts';
+import { byteUnits, parseQuantity, timeUnits } from '../model/units.ts';
 import {
   type Configs,
   configRules,

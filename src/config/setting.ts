@@ -1,5 +1,4 @@
 import { assert } from '../model/assert.ts';
-import { parseDouble } from './doubles.ts';
 import {
   byteUnits,
   describeQuantity,
@@ -7,7 +6,8 @@ import {
   parseQuantity,
   timeUnits,
   type Units,
-} from './units.ts';
+} from '../model/units.ts';
+import { parseDouble } from './doubles.ts';
 
 /** A setting has an invalid value, or does not exist. */
 export class SettingError extends Error {

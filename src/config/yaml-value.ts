@@ -10,8 +10,8 @@ import {
   visit,
 } from 'yaml';
 import { printable } from '../model/printable.ts';
+import { noUnits, parseQuantity, type Units } from '../model/units.ts';
 import { hintFor } from './parse-settings.ts';
-import { noUnits, parseQuantity, type Units } from './units.ts';
 
 // The library takes long to load, so only code that is itself loaded on demand imports this file.
 

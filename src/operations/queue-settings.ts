@@ -1,6 +1,6 @@
 import type { QueueSettings } from '../client/api/admin-queues.ts';
-import { describeQuantity, timeUnits } from '../config/units.ts';
 import { covers, type QueueFilter } from '../model/queue-filter.ts';
+import { describeQuantity, timeUnits } from '../model/units.ts';
 import type { Impact } from './impact.ts';
 
 // The console's page loads this file, too, so it imports no code of the client.

@@ -2,7 +2,7 @@ import type { Admin } from '../client/api/admin.ts';
 import type { ScheduleListing } from '../client/api/admin-schedules.ts';
 import type { CallOptions } from '../client/api/calls.ts';
 import type { RepeatRule } from '../client/api/producer.ts';
-import { describeQuantity, timeUnits } from '../config/units.ts';
+import { describeQuantity, timeUnits } from '../model/units.ts';
 
 /** `every 5m`, or `30 2 * * * (Europe/Berlin)`. */
 export const ruleText = ({ cron, timeZone = 'UTC', everyMs, missed }: RepeatRule): string =>

@@ -1,5 +1,5 @@
-import { byteUnits, parseQuantity, timeUnits } from '../config/units.ts';
 import { sizeText, spanText } from '../model/quantities.ts';
+import { byteUnits, parseQuantity, timeUnits } from '../model/units.ts';
 
 /**
  * The value of a setting for a plan or a preview. A duration or a size is followed by its meaning,

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander';
-import { parseQuantity, timeUnits } from '../../config/units.ts';
+import { parseQuantity, timeUnits } from '../../model/units.ts';
 import { parseAddress } from '../../rpc/address.ts';
 import { parseStartPosition, START_POSITION_FORMS, type StartPosition } from './start-position.ts';
 

@@ -1,6 +1,6 @@
-import { byteUnits, parseQuantity, timeUnits } from '../../config/units.ts';
 import type { Warning } from '../../model/client-warnings.ts';
 import { DEDUPLICATION_WINDOW } from '../../model/deduplication.ts';
+import { byteUnits, parseQuantity, timeUnits } from '../../model/units.ts';
 import type { Admin } from '../api/admin.ts';
 import type { ConfigEntry } from '../api/admin-configs.ts';
 import type { CreatedTopic, TopicDifference, TopicSpec } from '../api/admin-topics.ts';

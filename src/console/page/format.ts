@@ -1,5 +1,5 @@
-import { byteUnits, describeQuantity, timeUnits } from '../../config/units.ts';
 import { printable } from '../../model/printable.ts';
+import { byteUnits, describeQuantity, timeUnits } from '../../model/units.ts';
 
 export const UNKNOWN = '–';
 

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import type { QueueDescription } from '../../client/api/admin-queues.ts';
-import { parseQuantity, timeUnits } from '../../config/units.ts';
+import { parseQuantity, timeUnits } from '../../model/units.ts';
 import { type QueueSettingName, settingTexts } from '../../operations/queue-settings.ts';
 import { menuColumn } from './actions.tsx';
 import { Badge, Card } from './components.tsx';

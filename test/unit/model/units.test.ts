@@ -5,7 +5,7 @@ import {
   noUnits,
   parseQuantity,
   timeUnits,
-} from '../../../src/config/units.ts';
+} from '../../../src/model/units.ts';
 
 test('a number without a unit is in the smallest one', () => {
   expect(parseQuantity('1500', timeUnits)).toBe(1500);

@@ -196,6 +196,8 @@ test.each([1, 2, 3].flatMap((id) => ['given', 'learned'].map((how) => [id, how])
   'an idle client sends no change to hung broker %i, but to an address that was %s',
   async (id, how) => {
     const cluster = await ServerCluster.started(7);
+    // Until each broker has heard that the others are in service.
+    await cluster.pass(100);
     const wire = new FaultyTransport(cluster.transport, cluster.clients.env.timers);
     const ids = how === 'given' ? [id, (id % 3) + 1] : [id];
     const brokers = ids.map((each) => `${hostOf(each)}:9095`);

@@ -14,6 +14,7 @@ import { groupChanges } from './changes/group-changes.ts';
 import { jobChanges } from './changes/job-changes.ts';
 import { queueChanges } from './changes/queue-changes.ts';
 import { rebalanceChanges } from './changes/rebalance-changes.ts';
+import { rehearse } from './changes/rehearse.ts';
 import { scheduleChanges } from './changes/schedule-changes.ts';
 import { topicChanges } from './changes/topic-changes.ts';
 import { transactionChanges } from './changes/transaction-changes.ts';
@@ -51,6 +52,8 @@ export interface CallContext {
   readonly who: { readonly principal: string; readonly host: string };
   /** Opens a client of the visitor that first asks this broker. */
   connect(nodeId: number, isPolling: boolean): Promise<Client>;
+  /** Opens a client whose changes the nodes check, but do not make. Undefined if they cannot. */
+  openRehearsal(who: CallContext['who']): Promise<Client | undefined>;
   /** Aborts when the browser no longer waits for the response. */
   readonly signal: AbortSignal;
 }
@@ -240,19 +243,20 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
       change: v.picklist(changeNames, `must be one of ${changeNames.join(', ')}`),
       input: v.unknown(),
     },
-    async ({ change, input }, { node, session }) => {
+    async ({ change, input }, { node, session, who, openRehearsal }) => {
       if (node.isReadOnly) throw new Refusal(403, 'console.read.only forbids changes');
       if (!Object.hasOwn(ofLeaders, change)) await requireController(session);
       const plan = await changes[change](input, session);
+      await rehearse(changes[change], input, session, await openRehearsal(who));
       const { apply: _, ...preview } = plan;
       return { ...preview, token: session.confirmations.offer(plan) };
     },
   ),
 
-  confirm: call({ token: text(1, 64) }, async ({ token }, { session, logger, who }) => {
-    const plan = session.confirmations.take(token);
-    const { principal, host: peer } = who;
-    logger.info({ change: plan.summary, principal, peer }, 'a change was confirmed in the console');
-    return { done: await plan.apply() };
-  }),
+  confirm: call({ token: text(1, 64) }, async ({ token }, { session, logger, who }) => ({
+    done: await session.confirmations.confirm(token, ({ summary: change }) => {
+      const { principal, host: peer } = who;
+      logger.info({ change, principal, peer }, 'a change was confirmed in the console');
+    }),
+  })),
 };

@@ -3,8 +3,8 @@ import { errorText } from '../client/error-text.ts';
 import { VarveError } from '../client/errors.ts';
 import { orAbort } from '../env/abortable.ts';
 import { ApiError } from '../model/errors.ts';
-import type { LoginApi, NodeView, UserApi } from './api.ts';
-import { calls } from './calls.ts';
+import type { LoginApi, UserApi } from './api.ts';
+import { type CallContext, calls } from './calls.ts';
 import type { ConsoleConfig } from './console-config.ts';
 import type { HttpResponse, Route } from './http-response.ts';
 import { Gate, type Visit } from './login/gate.ts';
@@ -24,7 +24,7 @@ const CALL_MS = 25_000;
 const READS = /messages?$|^jobs?$|^deadLetters$|^queueActivity$/i;
 
 /** What the console needs from its node. */
-export type ConsoleDeps = SessionDeps & OidcDeps & { readonly node: NodeView };
+export type ConsoleDeps = SessionDeps & OidcDeps & Pick<CallContext, 'node' | 'openRehearsal'>;
 
 /** Answers the requests of browsers: the files of the page, and its calls. */
 export class WebConsole {
@@ -153,7 +153,7 @@ export class WebConsole {
     const input = await readJson(request, BODY_BYTES_MAX);
     // The login may have ended while the body arrived.
     const visitor = this.#gate.visitorOf(visit);
-    const { node, env, logger, connect } = this.#deps;
+    const { node, env, logger, connect, openRehearsal } = this.#deps;
     const who = { principal: visitor.login.principal, host: visitor.host };
     try {
       return await calls[name](input, {
@@ -162,6 +162,7 @@ export class WebConsole {
         logger,
         who,
         signal,
+        openRehearsal,
         session: await this.#sessions.of(visitor),
         connect: (nodeId, isPolling) => connect({ ...who, isPolling }, nodeId),
       });

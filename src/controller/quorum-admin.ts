@@ -3,6 +3,7 @@ import { SerialQueue } from '../env/concurrency.ts';
 import type { Timers } from '../env/ports.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
+import { endRehearsal } from '../model/rehearsal.ts';
 import type { MetadataQuorum } from '../quorum/metadata-quorum.ts';
 import { isMember, isVoter, type Member, memberOf } from '../raft/configuration.ts';
 import type { RefusalReason } from '../raft/effects.ts';
@@ -47,6 +48,22 @@ export class QuorumAdmin implements QuorumApi {
     this.#selfId = selfId;
     this.#quorum = quorum;
     this.#timers = timers;
+  }
+
+  /** One that makes the same checks, and ends before the first change. */
+  forRehearsal(): QuorumAdmin {
+    const quorum = this.#quorum;
+    const watched: AdministeredQuorum = {
+      get status() {
+        return quorum.status;
+      },
+      get appliedIndex() {
+        return quorum.appliedIndex;
+      },
+      changeMembership: endRehearsal,
+      transferLeadership: endRehearsal,
+    };
+    return new QuorumAdmin(this.#selfId, watched, this.#timers);
   }
 
   describeQuorum(): Promise<QuorumDescription> {

@@ -11,6 +11,11 @@ export interface Caller {
    * audit log.
    */
   readonly isPolling?: boolean;
+  /**
+   * Set by the console for a preview: a change is checked, but not made. Nodes that do not know
+   * `REHEARSALS_LEVEL` would make it.
+   */
+  readonly isRehearsal?: boolean;
   /** Aborts when the caller no longer waits for the response. */
   readonly signal: AbortSignal;
 }

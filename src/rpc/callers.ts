@@ -23,8 +23,9 @@ export const onBehalfOf = ({
   clientId,
   host,
   isPolling,
+  isRehearsal,
 }: Omit<Caller, 'signal'>): string =>
-  `${new URLSearchParams({ principal, clientId: clientId.slice(0, MAX_CLIENT_ID), host })}${isPolling ? '&polling' : ''}`;
+  `${new URLSearchParams({ principal, clientId: clientId.slice(0, MAX_CLIENT_ID), host })}${isPolling ? '&polling' : ''}${isRehearsal ? '&rehearsal' : ''}`;
 
 /** The caller whose request another node passes on. Use it only for calls on the peer listener. */
 export function forwardedCaller({ onBehalfOf: text, signal }: CallContext): Caller {
@@ -34,6 +35,7 @@ export function forwardedCaller({ onBehalfOf: text, signal }: CallContext): Call
     clientId: fields.get('clientId') ?? '',
     host: fields.get('host') ?? '',
     ...(fields.has('polling') ? { isPolling: true } : {}),
+    ...(fields.has('rehearsal') ? { isRehearsal: true } : {}),
     signal,
   };
 }

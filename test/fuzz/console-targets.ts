@@ -20,6 +20,7 @@ const web = new WebConsole(parseSettings(consoleSettings, new Map(Object.entries
   env: memoryEnv(),
   logger: silentLogger,
   connect: trespass,
+  openRehearsal: trespass,
   node: { nodeId: 1, version: '1', isReadOnly: false },
   // Discovery ends here, so no input leads to a connection.
   oidcSecret: () => Promise.reject(new Error('no provider')),

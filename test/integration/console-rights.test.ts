@@ -196,12 +196,15 @@ describe('the walk of all calls and changes', () => {
     expect((await node.browser().make(change, input)).status).toBe(401);
   });
 
-  test.each(Object.entries(CHANGES))('a user without rights cannot %s', async (change, input) => {
-    const { status, text } = await nobody.make(change, input);
-    expect([status, text]).toEqual([403, expect.stringContaining('User:nobody lacks the right')]);
-    expect(text).not.toMatch(/secret|hush/);
-    expect(await stateOf(node)).toEqual(before);
-  });
+  test.each(Object.entries(CHANGES))(
+    'a user without rights gets no preview of %s',
+    async (change, input) => {
+      const { status, text } = await nobody.call('preview', { change, input });
+      expect([status, text]).toEqual([403, expect.stringContaining('User:nobody lacks the right')]);
+      expect(text).not.toMatch(/secret|hush/);
+      expect(await stateOf(node)).toEqual(before);
+    },
+  );
 });
 
 test('two users share no cached view, and a revocation reaches the samples', async () => {
@@ -288,6 +291,20 @@ test('users, rights and quotas are changed by preview, and no password is told',
   expect((await root.call('users', { part: 'CY' })).body.rows).toEqual([]);
   expect(node.audit('change').at(-1)).toMatchObject({ principal: 'User:root', host: '127.0.0.1' });
   expect(JSON.stringify([responses, node.lines])).not.toContain('hush');
+});
+
+test('who may only read gets no preview of a change', async () => {
+  await using node = await consoleNode();
+  await fill(node);
+  await using producer = node.client.producer();
+  await producer.schedule({ topic, id: 'known-id', value: 'v', delayMs: 1e9 });
+  await node.admin.grant({ user: 'bob', operation: 'Describe', group });
+  const bob = await node.browser().logIn('bob');
+  const refused = ['produce', 'cancelSchedule', 'deleteTopic', 'deleteGroup'] as const;
+  for (const change of refused) {
+    const { status, text } = await bob.call('preview', { change, input: CHANGES[change] });
+    expect.soft([status, text]).toEqual([403, expect.stringContaining('User:bob lacks the right')]);
+  }
 });
 
 test("another user's preview token is worth nothing", async () => {

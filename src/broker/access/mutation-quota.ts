@@ -27,7 +27,7 @@ export function mutationQuota(
   let taken = 0;
   return {
     take(partitions) {
-      if (validateOnly) return undefined;
+      if (validateOnly || caller.isRehearsal) return undefined;
       const waitMs = access.charge(caller, KEY, 0);
       if (waitMs > 0)
         return refuse(

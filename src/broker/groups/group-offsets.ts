@@ -337,17 +337,35 @@ export class GroupOffsets {
     }
     return await this.#runtime
       .write((state) => {
-        if (!isKnownGroup(state, groupId)) throw new ApiError(Errors.GROUP_ID_NOT_FOUND);
-        const isRead = readsTopic(state, groupId);
-        const deleted = partitions.filter(({ topic }) => !isRead(topic));
-        return {
-          records: deleted.map((partition) => withoutOffset(groupId, partition)),
-          response: partitions.map(({ topic }) =>
-            isRead(topic) ? Errors.GROUP_SUBSCRIBED_TO_TOPIC : Errors.NONE,
-          ),
-        };
+        const response = this.checkDelete(groupId, partitions, state);
+        const deleted = partitions.filter((_, at) => response[at] === Errors.NONE);
+        return { records: deleted.map((partition) => withoutOffset(groupId, partition)), response };
       })
       .catch(rethrow);
+  }
+
+  /** The outcomes that `delete` would have. */
+  checkDelete(
+    groupId: string,
+    partitions: readonly TopicPartition[],
+    state: GroupState = this.#runtime.latest,
+  ): ProtocolError[] {
+    if (!isKnownGroup(state, groupId)) throw new ApiError(Errors.GROUP_ID_NOT_FOUND);
+    const isRead = readsTopic(state, groupId);
+    return partitions.map(({ topic }) =>
+      isRead(topic) ? Errors.GROUP_SUBSCRIBED_TO_TOPIC : Errors.NONE,
+    );
+  }
+
+  /** The outcome that `deleteGroup` would have. */
+  checkDeleteGroup(groupId: string): ProtocolError {
+    if (!this.#classic.knows(groupId)) return Errors.GROUP_ID_NOT_FOUND;
+    return this.#isInUse(this.#runtime.latest, groupId) ? Errors.NON_EMPTY_GROUP : Errors.NONE;
+  }
+
+  #isInUse(state: GroupState, groupId: string): boolean {
+    const isJoined = this.#classic.active(groupId)?.isAbandoned === false;
+    return isJoined || hasMembers(state, groupId) || state.pending.has(groupId);
   }
 
   /** Deletes a group without members, with its offsets. */
@@ -356,9 +374,7 @@ export class GroupOffsets {
     try {
       await this.#delete((state) => {
         // A member may also join between two entries of the deletion.
-        const isJoined = this.#classic.active(groupId)?.isAbandoned === false;
-        if (isJoined || hasMembers(state, groupId)) throw new ApiError(Errors.NON_EMPTY_GROUP);
-        if (state.pending.has(groupId)) throw new ApiError(Errors.NON_EMPTY_GROUP);
+        if (this.#isInUse(state, groupId)) throw new ApiError(Errors.NON_EMPTY_GROUP);
         return withoutGroup(state, groupId);
       });
       return Errors.NONE;

@@ -1,8 +1,12 @@
 import type { Clock } from '../../env/ports.ts';
+import { checkWriter } from '../../log/write/allowed-writes.ts';
+import { checkLedBatches } from '../../log/write/append-check.ts';
 import { COORDINATOR_TOPICS } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, offsetAfter, partitionName } from '../../model/ids.ts';
 import type { Refusal, Refused } from '../../model/refusal.ts';
+import { REHEARSED } from '../../model/rehearsal.ts';
+import { splitBatches } from '../../records/validate-batch.ts';
 import type { Partition, RequiredAcks } from '../../replication/partition.ts';
 import type { PartitionLookup } from '../../replication/partition-lookup.ts';
 import type { MemoryBudget } from '../limits/memory-budget.ts';
@@ -55,6 +59,8 @@ export interface ProduceOptions {
   readonly isDelivery?: boolean;
   /** The producer sends more batches before its first is answered, as Kafka's do. */
   readonly pipelinesFirst?: boolean;
+  /** The batches pass all checks that need no waiting, and are then refused. */
+  readonly isRehearsal?: boolean;
 }
 
 export interface ProduceDeps {
@@ -238,8 +244,9 @@ export class Produce {
     const first = firstOfProducer(records);
     const isTransactional = options.transaction && first?.isTransactional;
     const { refusal, wait, onFinished } = policy(partition, records, isTransactional === true);
-    pending.onFinished = onFinished;
+    if (!options.isRehearsal) pending.onFinished = onFinished;
     if (refusal !== null) this.#refuse(pending, refusal);
+    else if (options.isRehearsal) next();
     // The producer of a stored batch must not hear that it was refused.
     else if (wait === undefined || (first !== undefined && partition.log.skips(first))) next();
     else {
@@ -274,6 +281,14 @@ export class Produce {
   #append(partition: Partition, records: Uint8Array, origin: Origin, pending: Pending): void {
     const { log, topicPartition } = partition;
     const { options, deadlineMs } = pending.request;
+    if (options.isRehearsal) {
+      const batches = splitBatches(records);
+      const refusal =
+        checkLedBatches(batches, log.config, origin, this.#deps.clock.wallMs()) ??
+        checkWriter(batches, log.config, origin);
+      this.#refuse(pending, refusal ?? REHEARSED);
+      return;
+    }
     const acks = origin === 'transaction' ? 'all' : options.acks;
     const overtakes = this.#firstBatches.wouldOvertake(partition, pending.batchId);
     let outcome = overtakes ? OVERTAKES : partition.append(records, origin, acks, pending.content);

@@ -4,7 +4,7 @@ import type { DescribedModernGroup } from '../../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import type { OffsetToCommit } from '../../group/offset-rules.ts';
 import type { Right } from '../../model/acl.ts';
-import type { ProtocolError } from '../../model/errors.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { KafkaStarts } from '../groups/copy-offsets.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
@@ -100,6 +100,8 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
     needs: (groupId) => [onGroup('Delete', groupId)],
     refused: ({ error }) => error,
     changes: (group) => [{ group }],
+    rehearse: async ({ groups }, groupId) =>
+      (await groups.shardOf(groupId)).offsets.checkDeleteGroup(groupId),
     run: ({ groups }, groupId) => groups.delete(groupId),
   },
   joinGroup: { needs: read, run: ({ groups }, ...args) => groups.join(...args) },
@@ -135,6 +137,8 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
       memberId === ''
         ? [{ group, topics: [...new Set(offsets.map(({ partition }) => partition.topic))] }]
         : [],
+    rehearse: (context, _, { offsets }) =>
+      onReadable(context, offsets, async (allowed) => allowed.map(() => Errors.NONE)),
     run: (context, groupId, request) =>
       onReadable(context, request.offsets, (offsets) =>
         context.groups.commit(groupId, { ...request, offsets }),
@@ -165,6 +169,10 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
   deleteOffsets: {
     needs: (groupId) => [onGroup('Delete', groupId)],
     changes: (group, partitions) => partitions.map((partition) => ({ group, ...partition })),
+    rehearse: (context, groupId, partitions) =>
+      onReadable(context, partitions, async (allowed) =>
+        (await context.groups.shardOf(groupId)).offsets.checkDelete(groupId, allowed),
+      ),
     run: (context, groupId, partitions) =>
       onReadable(context, partitions, (allowed) => context.groups.deleteOffsets(groupId, allowed)),
   },

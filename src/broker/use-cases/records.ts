@@ -104,18 +104,12 @@ const MARKERS_MS = 500;
 export const recordUseCases: UseCaseTable<RecordUseCases> = {
   produce: {
     needs: EACH_ITEM,
+    rehearse: (context, items, options) =>
+      produceAllowed(context, items, { ...options, isRehearsal: true }),
     run(context, items, options) {
-      const { produce, meters, refusals } = context;
+      const { meters, refusals } = context;
       const beganMs = meters.produceBegun(items);
-      const id = options.transaction?.transactionalId;
-      const ofId =
-        id === undefined ? undefined : refusalOf(context, [onTransactionalId('Write', id)]);
-      return allowedItems(
-        items,
-        byTopic(({ topic }) => ofId ?? refusalOf(context, [onTopic('Write', topic)])),
-        ({ error, detail }) => failedProduce(error, detail),
-        (allowed) => produce.run(allowed, options, context.writePolicies(new Erasing(context))),
-      ).then((results) => {
+      return produceAllowed(context, items, options).then((results) => {
         meters.produceEnded(beganMs, results);
         results.forEach((result, at) => {
           refusals.notePartition('Produce', result, items[at]!);
@@ -253,6 +247,21 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
     },
   },
 };
+
+function produceAllowed(
+  context: Context,
+  items: readonly ProduceItem[],
+  options: ProduceOptions,
+): Promise<ProduceResult[]> {
+  const id = options.transaction?.transactionalId;
+  const ofId = id === undefined ? undefined : refusalOf(context, [onTransactionalId('Write', id)]);
+  return allowedItems(
+    items,
+    byTopic(({ topic }) => ofId ?? refusalOf(context, [onTopic('Write', topic)])),
+    ({ error, detail }) => failedProduce(error, detail),
+    (allowed) => context.produce.run(allowed, options, context.writePolicies(new Erasing(context))),
+  );
+}
 
 function startFetch(context: Context, source: FetchSource, terms: FetchTerms): FetchOnce {
   const { timers, clock, replicas, meters, refusals } = context;

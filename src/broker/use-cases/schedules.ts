@@ -1,3 +1,4 @@
+import { endRehearsal } from '../../model/rehearsal.ts';
 import type {
   ListSchedulesRequest,
   ListSchedulesResponse,
@@ -19,6 +20,7 @@ export const scheduleUseCases: UseCaseTable<ScheduleUseCases> = {
     needs: ({ topic }) => [onTopic('Write', topic)],
     // A single record is a write like any other. One that repeats outlasts its author's rights, so
     // the audit log names the author. Only its shard knows that a cancellation has ended one.
+    rehearse: endRehearsal,
     run: (context, request) =>
       context.schedules.schedule(request, (repeats) => {
         if (!isAudited(context)) return;

@@ -35,7 +35,14 @@ import { addPartitions, type Confirmed } from './add-partitions.ts';
 import { purgeInUse } from './purge-in-use.ts';
 import { RemainingCopies } from './remaining-copies.ts';
 import { onCluster, onTopic, onTopicWithId, toCreate } from './rights.ts';
-import { allowedItems, type Context, EACH_ITEM, refusalOf, type UseCaseTable } from './use-case.ts';
+import {
+  AT_CONTROLLER,
+  allowedItems,
+  type Context,
+  EACH_ITEM,
+  refusalOf,
+  type UseCaseTable,
+} from './use-case.ts';
 
 export type PartitionView = PartitionImage;
 
@@ -162,6 +169,7 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
     },
   },
   deleteTopics: {
+    rehearse: AT_CONTROLLER,
     needs: EACH_ITEM,
     changes: (choices, purge) =>
       choices.map((choice) => ({

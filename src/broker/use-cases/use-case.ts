@@ -1,6 +1,7 @@
 import type { Caller } from '../../model/caller.ts';
 import type { ApiError } from '../../model/errors.ts';
 import { errorOf, type Refusal } from '../../model/refusal.ts';
+import { endRehearsal } from '../../model/rehearsal.ts';
 import { type Change, recordChanges } from '../access/changes.ts';
 import type { BrokerServices } from '../broker-services.ts';
 import type { Need, Needs } from './rights.ts';
@@ -17,6 +18,9 @@ export interface Context extends BrokerServices {
  */
 export const EACH_ITEM = 'each item';
 
+/** Says that `run` changes things only by giving its caller to the controller, which rehearses. */
+export const AT_CONTROLLER = 'at the controller';
+
 /** One thing that a client can ask of a broker. */
 export interface UseCase<Args extends readonly unknown[], Result> {
   /** The rights that the caller must have. `run` does not begin without all of them. */
@@ -31,6 +35,11 @@ export interface UseCase<Args extends readonly unknown[], Result> {
   consequences?(result: Awaited<Result>): readonly Change[];
   /** Applications repeat such a change all the time, so the audit log only counts the repeats. */
   readonly isRoutine?: true;
+  /**
+   * Stands for `run` in a rehearsal, and changes nothing. Without it, a use case with `changes` ends
+   * after its `needs`, and any other one runs.
+   */
+  readonly rehearse?: ((context: Context, ...args: Args) => Result) | typeof AT_CONTROLLER;
   run(context: Context, ...args: Args): Result;
 }
 
@@ -62,6 +71,8 @@ export function authorizing<Api>(table: UseCaseTable<Api>): (context: Context) =
     Object.defineProperty(shared, name, {
       get(this: { readonly [CONTEXT]: Context }) {
         const context = this[CONTEXT];
+        if (context.caller.isRehearsal)
+          return (...args: unknown[]) => carryOut(rehearsed(useCase), context, args);
         return useCase.changes === undefined
           ? (...args: unknown[]) => carryOut(useCase, context, args)
           : (...args: unknown[]) => carryOutChange(name, useCase, context, args);
@@ -69,6 +80,11 @@ export function authorizing<Api>(table: UseCaseTable<Api>): (context: Context) =
     });
   }
   return (context) => Object.assign(Object.create(shared), { [CONTEXT]: context });
+}
+
+function rehearsed(useCase: AnyUseCase): AnyUseCase {
+  const { changes, rehearse = changes && endRehearsal } = useCase;
+  return typeof rehearse === 'function' ? { ...useCase, run: rehearse } : useCase;
 }
 
 function carryOut(

@@ -7,13 +7,16 @@ import type { Session } from '../login/session.ts';
 import { isDenial, Refusal } from '../refusal.ts';
 import type { Plan } from './confirmations.ts';
 
+/** A plan is also rehearsed, so it may change things only through `admin` and `client`. */
+export type Means = Pick<Session, 'admin' | 'client' | 'polling' | 'asking' | 'scanTransactions'>;
+
 /** Checks an input and makes a plan of it. It changes nothing. */
-export type Change = (input: unknown, session: Session) => Promise<Plan>;
+export type Change = (input: unknown, session: Means) => Promise<Plan>;
 
 export const change =
   <Entries extends ObjectEntries>(
     entries: Entries,
-    plan: (input: Fields<Entries>, session: Session) => Plan | Promise<Plan>,
+    plan: (input: Fields<Entries>, session: Means) => Plan | Promise<Plan>,
   ): Change =>
   async (input, session) =>
     plan(parse(entries, input), session);
@@ -21,7 +24,7 @@ export const change =
 export const DRY_RUN: { readonly validateOnly: true } = { validateOnly: true };
 
 /** Otherwise a change would wait for a controller until its time is up. */
-export async function requireController({ polling }: Session): Promise<void> {
+export async function requireController({ polling }: Means): Promise<void> {
   if ((await polling.describeCluster({ confirmed: true })).controllerId >= 0) return;
   throw new Refusal(
     503,

@@ -10,9 +10,8 @@ import { withUnit } from '../../operations/setting-text.ts';
 import type { TopicOutcome } from '../../operations/topic-plan.ts';
 import type { ClusterChange } from '../api.ts';
 import { list, nodeId, partition, text, topic } from '../inputs.ts';
-import type { Session } from '../login/session.ts';
 import { Refusal } from '../refusal.ts';
-import { type Change, change, DRY_RUN, succeeded, warningsOf } from './change.ts';
+import { type Change, change, DRY_RUN, type Means, succeeded, warningsOf } from './change.ts';
 import type { Plan } from './confirmations.ts';
 
 export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
@@ -81,7 +80,7 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
   ),
 
   removeBroker: change({ nodeId }, ({ nodeId }, { admin }) => ({
-    summary: `Removes broker ${nodeId} from the cluster. It must be stopped and hold no replica.`,
+    summary: `Removes broker ${nodeId} from the cluster.`,
     apply: () => admin.unregisterBroker(nodeId).then(() => `Removed broker ${nodeId}.`),
   })),
 
@@ -125,7 +124,7 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
 };
 
 export async function planMoves(
-  { admin, asking }: Session,
+  { admin, asking }: Means,
   request: ReassignmentRequest,
   summary: string,
 ): Promise<Plan> {

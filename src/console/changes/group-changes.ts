@@ -70,7 +70,7 @@ export const groupChanges: Readonly<Record<GroupChange, Change>> = {
   deleteGroup: change({ group }, async ({ group }, { admin }) => {
     const { partitions } = await admin.describeGroup(group);
     return {
-      summary: `Deletes ${group} and its offsets in ${counted(partitions.length, 'partition')}. The group must have no members.`,
+      summary: `Deletes ${group} and its offsets in ${counted(partitions.length, 'partition')}.`,
       // A group id may contain characters that cannot be typed.
       typed: 'delete',
       async apply() {

@@ -14,10 +14,9 @@ import { withUnit } from '../../operations/setting-text.ts';
 import { planTopicSteps, type TopicPlan, type TopicStep } from '../../operations/topic-plan.ts';
 import type { TopicChange } from '../api.ts';
 import { list, partition, partitionsOf, text, topic, whole } from '../inputs.ts';
-import type { Session } from '../login/session.ts';
 import { isDenial, Refusal } from '../refusal.ts';
 import { totalOf, usageOf } from '../views/usage.ts';
-import { type Change, change, succeeded, warningsOf } from './change.ts';
+import { type Change, change, type Means, succeeded, warningsOf } from './change.ts';
 import { planOfMoves } from './cluster-changes.ts';
 
 const pairs = v.optional(
@@ -40,7 +39,7 @@ async function findDeleted(admin: Admin, name: string, id: string): Promise<Dele
   );
 }
 
-const plan = ({ asking, admin }: Session, step: TopicStep): Promise<TopicPlan> =>
+const plan = ({ asking, admin }: Means, step: TopicStep): Promise<TopicPlan> =>
   planTopicSteps(asking, [step], { admin, checkMoves: succeeded });
 
 const doneText = (done: string, { snapshots, warning }: Dependants): string =>

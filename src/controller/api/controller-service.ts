@@ -15,6 +15,7 @@ import {
   type ResultOf,
 } from './controller-api.ts';
 import { type Mapping, mappings } from './controller-mappings.ts';
+import { contextOf } from './rehearsing-node.ts';
 
 const MIB = 1024 * 1024;
 
@@ -67,7 +68,7 @@ export function serveController(table: HandlerTable, node: ControllerNode): void
   mapOperations((name, operation) => {
     const method: Method<readonly unknown[], unknown> = controllerMethods[name];
     table.onCall(method, (args, context) =>
-      operation.run({ ...node, caller: forwardedCaller(context) }, ...args),
+      operation.run(contextOf(node, forwardedCaller(context)), ...args),
     );
   });
 }

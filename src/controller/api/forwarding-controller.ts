@@ -7,6 +7,7 @@ import type { Method } from '../../rpc/method.ts';
 import { type ControllerApi, type ControllerNode, mapOperations } from './controller-api.ts';
 import { controllerMethods } from './controller-service.ts';
 import { Forwarding, type ForwardingDeps } from './forwarding.ts';
+import { contextOf } from './rehearsing-node.ts';
 
 /** The longest time that a response waits until its change has reached this node. */
 const READ_BACK_MS = 2_000;
@@ -16,7 +17,7 @@ export const localController = (node: ControllerNode): ControllerApi =>
   mapOperations(
     (_, operation) =>
       (...args: readonly unknown[]) =>
-        operation.run({ ...node, caller: callerIn(args) }, ...args),
+        operation.run(contextOf(node, callerIn(args)), ...args),
   );
 
 /**
@@ -56,7 +57,7 @@ export function forwardingController(
             request: args,
             onBehalfOf: onBehalfOf(caller),
             signal: caller.signal,
-            here: () => operation.run({ ...node, caller }, ...args),
+            here: () => operation.run(contextOf(node, caller), ...args),
             isRepeatable: operation.isRepeatable(...args),
             attemptMs: operation.attemptMs,
             ...(timeoutMs !== undefined && { timeoutMs }),

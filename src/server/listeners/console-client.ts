@@ -3,7 +3,10 @@ import type { BrokerServices } from '../../broker/broker-services.ts';
 import type { Client } from '../../client/api/client.ts';
 import type { AccessView } from '../../console/login/gate.ts';
 import type { ConsoleCaller } from '../../console/login/sessions.ts';
+import { metadataLevel } from '../../metadata/image.ts';
 import { EVERY_USER } from '../../model/acl.ts';
+import type { Caller } from '../../model/caller.ts';
+import { REHEARSALS_LEVEL } from '../../model/features.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { type NodeRoutes, routeTo } from '../peers/node-routes.ts';
 
@@ -22,13 +25,22 @@ const REQUEST_TIMEOUT_MS = 15_000;
 /** Opens the ordinary client for the console. It asks the node `first` before others. */
 export const openConsoleClient = (
   { broker, routes }: ServingNode,
-  caller: ConsoleCaller,
+  caller: Omit<Caller, 'clientId' | 'signal'>,
   first: number = broker.nodeId,
 ): Promise<Client> =>
   routes.openClient(
     { ...caller, clientId: 'varve-console' },
     { brokers: [routeTo(first)], requestTimeoutMs: REQUEST_TIMEOUT_MS },
   );
+
+/** Undefined while the cluster may have a node that would make a rehearsed change. */
+export async function openRehearsal(
+  node: ServingNode,
+  who: Omit<ConsoleCaller, 'isPolling'>,
+): Promise<Client | undefined> {
+  if (metadataLevel(node.broker.services.metadata.image) < REHEARSALS_LEVEL) return undefined;
+  return await openConsoleClient(node, { ...who, isRehearsal: true });
+}
 
 export function accessOf({ broker: { nodeId, api, services } }: ServingNode): AccessView {
   const { access, cluster } = services.metadata.image;

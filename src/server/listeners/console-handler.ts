@@ -123,7 +123,7 @@ export class ConsoleHandler {
   }
 
   async #load(): Promise<WebConsole> {
-    const [{ WebConsole }, { accessOf, openConsoleClient }] = await Promise.all([
+    const [{ WebConsole }, { accessOf, openConsoleClient, openRehearsal }] = await Promise.all([
       import('../../console/web-console.ts'),
       import('./console-client.ts'),
     ]);
@@ -140,6 +140,7 @@ export class ConsoleHandler {
       node: { nodeId, isReadOnly, version: SERVER_VERSION },
       access: () => accessOf(node()),
       connect: async (caller, first) => await openConsoleClient(node(), caller, first),
+      openRehearsal: async (who) => await openRehearsal(node(), who),
       oidcSecret: () => this.#oidcSecret(),
     });
   }

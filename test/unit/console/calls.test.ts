@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { calls } from '../../../src/console/calls.ts';
 import { consoleWorld } from './console-world.ts';
 
 test('bad input is refused with the name of its field', async () => {
@@ -19,16 +20,29 @@ test('bad input is refused with the name of its field', async () => {
   await expect(preview('constructor' as never, {})).rejects.toThrow('change must be one of');
 });
 
-test('a change needs the token of its preview, which works once and is logged', async () => {
-  const { call, preview, lines } = await consoleWorld();
+test('a change needs the token of its preview, and is made and logged once however often it is confirmed', async () => {
+  const { call, preview, lines, cluster, context } = await consoleWorld();
   const { token } = await preview('produce', { topic: 't', value: 'secret' });
   await expect(call('confirm', { token: 'guess' })).rejects.toMatchObject({ status: 403 });
   expect((await call('topic', { topic: 't' })).records).toBe(0);
-  await call('confirm', { token });
-  await expect(call('confirm', { token })).rejects.toMatchObject({ status: 403 });
+  const confirm = () => calls.confirm({ token }, context);
+  const stored = { done: expect.stringContaining('Stored at offset 0') };
+  expect(await cluster.run(Promise.all([confirm(), confirm()]))).toEqual([stored, stored]);
+  for (let more = 0; more < 33; more++) await preview('electPreferred', {});
+  expect(await call('confirm', { token })).toEqual(stored);
+  expect(lines.filter(({ fields }) => 'change' in fields)).toHaveLength(1);
   expect((await call('topic', { topic: 't' })).records).toBe(1);
   expect(JSON.stringify(lines)).toContain('Sends a value of 6 bytes');
   expect(JSON.stringify(lines)).not.toContain('secret');
+});
+
+test('a change that has failed is not tried again by its token', async () => {
+  const { call, make, preview } = await consoleWorld();
+  const { token } = await preview('createTopic', { topic: 'u' });
+  await make('createTopic', { topic: 'u' });
+  await expect(call('confirm', { token })).rejects.toThrow('exists');
+  await make('deleteTopic', { topic: 'u' });
+  await expect(call('confirm', { token })).rejects.toThrow('exists');
 });
 
 test('a token expires with time, and when too many wait', async () => {

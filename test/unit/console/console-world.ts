@@ -2,6 +2,7 @@ import { openClient } from '../../../src/client/client.ts';
 import type { ChangeName, Input, Output, UserApi } from '../../../src/console/api.ts';
 import { type CallContext, calls } from '../../../src/console/calls.ts';
 import { Session } from '../../../src/console/login/session.ts';
+import { openRehearsal } from '../../../src/server/listeners/console-client.ts';
 import { type LogLine, recordingLogger } from '../../support/recording-logger.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 
@@ -26,6 +27,10 @@ export async function consoleWorld(ids: readonly number[] = [1]) {
     env,
     logger,
     connect,
+    openRehearsal(who) {
+      const { broker, routes } = [...cluster.nodes.values()].find(({ server }) => server)!.server!;
+      return openRehearsal({ broker: broker!, routes: routes! }, who);
+    },
     signal: new AbortController().signal,
     node: { nodeId: 1, version: '1', isReadOnly: false },
     who: { principal: 'User:ANONYMOUS', host: '::1' },

@@ -397,8 +397,8 @@ export class GroupOffsets {
       if (this.#classic.active(groupId)?.isEmpty) continue;
       this.#followRenames(groupId);
       this.copies.catchUp(groupId);
-      const { clock, image } = this.#deps;
-      const [retentionMs, nowMs] = [retentionOf(groupId), clock.wallMs()];
+      const { image } = this.#deps;
+      const [retentionMs, nowMs] = [retentionOf(groupId), this.#expiry.nowMs];
       // The line comes first, as a deletion may count although its write fails.
       this.#expiry.report(groupId, retentionMs);
       await this.#delete((state) => expireGroup(state, groupId, image(), retentionMs, nowMs));

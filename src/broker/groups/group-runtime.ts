@@ -9,6 +9,7 @@ import { emptyGroupState, type GroupState, replayGroupRecord } from '../../group
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { AccessControl } from '../access/access-control.ts';
+import type { ClusterTime } from '../cluster-time.ts';
 import type { GroupMeters } from './group-meters.ts';
 
 /** How the state of groups follows from their log. */
@@ -24,6 +25,7 @@ export type GroupRuntime = CoordinatorRuntime<GroupState, GroupRecord, KeyedByte
 
 export interface GroupShardDeps {
   readonly clock: Clock;
+  readonly clusterTime: Pick<ClusterTime, 'confirmedMs'>;
   readonly timers: Timers;
   readonly meters: GroupMeters;
   readonly logger: Logger;

@@ -30,6 +30,11 @@ export class OffsetExpiry {
     this.#idleMs = config.retentionMinutes * 60_000 || IDLE_MS;
   }
 
+  /** The time up to which the ages of offsets count. */
+  get nowMs(): number {
+    return this.#deps.clusterTime.confirmedMs() ?? -1;
+  }
+
   /** Looks at all groups, warns of what expires soon, and returns the retention for each. */
   async plan(
     groupIds: Iterable<string>,
@@ -68,14 +73,8 @@ export class OffsetExpiry {
   }
 
   #expired(groupId: string, retentionMs: number, inMs = 0): PartitionOffset[] {
-    const { clock, image } = this.#deps;
-    return expiredOffsets(
-      this.#runtime.latest,
-      groupId,
-      image(),
-      retentionMs,
-      clock.wallMs() + inMs,
-    );
+    const { image } = this.#deps;
+    return expiredOffsets(this.#runtime.latest, groupId, image(), retentionMs, this.nowMs + inMs);
   }
 
   /** The line has the offsets, so that an operator can set them again. */

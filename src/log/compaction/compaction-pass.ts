@@ -146,7 +146,7 @@ export class CompactionPass {
       // Events and erase markers stay for good, so they need no horizon.
       deleteHorizonMs: this.#isErasing
         ? -1
-        : Math.min(this.#shared.clock.wallMs() + deleteRetentionMs, MAX_HORIZON_MS),
+        : Math.min(this.#shared.latestMs() + deleteRetentionMs, MAX_HORIZON_MS),
       lastOffset: state.active!.baseOffset - 1,
       pinnedBatches: state.derived.pinnedBatches(),
       isAborted: (batch) => this.#aborted.has(batch),

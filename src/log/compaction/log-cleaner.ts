@@ -29,6 +29,8 @@ export interface CleanerPorts {
   readonly timers: Timers;
   readonly random: Random;
   readonly metrics: Metrics;
+  /** The time up to which ages count; `null` while it is unknown. */
+  confirmedMs(): number | null;
 }
 
 /** The cleaner skips a log for this long after its compaction has failed. */
@@ -176,13 +178,14 @@ export class LogCleaner<Log extends Cleanable> {
       monotonicMs: now.monotonicMs - this.#lastLook.monotonicMs,
     };
     this.#lastLook = now;
-    const found = await this.#findDirtiest(now.wallMs);
+    const confirmedMs = this.#ports.confirmedMs() ?? -1;
+    const found = await this.#findDirtiest(confirmedMs);
     if (found === null || this.#isStopped) return false;
     const { log, dirty } = found;
     const partition = partitionName(log.topicPartition);
     let isDone = false;
     const hasJumped = this.#ports.clock.test === undefined && hasClockJumped(elapsed);
-    await this.#pass(log, hasJumped ? -1 : now.wallMs, async (context) => {
+    await this.#pass(log, hasJumped ? -1 : confirmedMs, async (context) => {
       const result = await log.compact(dirty, context);
       ({ isDone } = result);
       if (isDone) this.#passes.add(1);

@@ -1,6 +1,7 @@
 import { hostOf } from '../../support/server-cluster.ts';
 import type { DiskFault } from '../env/disk-faults.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
+import { setWrongClock } from './careless-nodes.ts';
 import type { FaultKind, PlannedFault } from './cluster-plan.ts';
 import type { ClusterWorld } from './cluster-world.ts';
 import { snapshotLogs } from './older-disk.ts';
@@ -159,6 +160,7 @@ export class ClusterFaults {
       clock.jumpWall(random.between(-3_600_000, 3_600_000));
       return true;
     },
+    'wrong clock': ({ random }) => setWrongClock(this.#world, random),
     'lost disk': ({ id, random }) => this.#loseDisk(id, random),
     'older disk': (context) => this.#rollBackDisk(context),
     'flipped bit': ({ random }) => this.#world.rot(random, false),

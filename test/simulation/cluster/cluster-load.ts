@@ -1,5 +1,6 @@
 import type { Violation } from '../checkers/all.ts';
 import { Workload } from '../workload.ts';
+import { letDaysPass } from './careless-nodes.ts';
 import { drawClusterTopics } from './cluster-topics.ts';
 import type { ClusterWorld } from './cluster-world.ts';
 import { holdsTable, TABLE, writeTable } from './compacted-table.ts';
@@ -67,7 +68,14 @@ export function recordsLoad(world: ClusterWorld): ClusterLoad {
       compacted.set(`${TABLE}-0`, holdsTable(table));
     },
     async readAll() {
-      await Promise.all([workload.readAll(), undeleted.check()]);
+      if (world.careless === undefined) {
+        await Promise.all([workload.readAll(), undeleted.check()]);
+        return;
+      }
+      // A deleted topic would not last for days.
+      await undeleted.check();
+      await letDaysPass(world);
+      await workload.readAll();
     },
     inspect: () => risky.findings(),
     violations: () =>

@@ -1,4 +1,5 @@
 import { SimulatedRandom } from '../env/simulated-random.ts';
+import type { Carelessness } from './careless-nodes.ts';
 import type { SickKind } from './sick-nodes.ts';
 
 export const VOTERS = [1, 2, 3];
@@ -26,6 +27,7 @@ export interface ClusterShape {
   readonly olderId: number | null;
   /** Whether a lost disk is wiped without `broker replace`. */
   readonly wipesUnasked?: boolean;
+  readonly careless?: Carelessness;
   /** How long the faults last. */
   readonly stormMs: number;
 }
@@ -57,7 +59,7 @@ export const FAULT_KINDS = [
   'move',
 ] as const;
 
-export type FaultKind = (typeof FAULT_KINDS)[number] | SickKind;
+export type FaultKind = (typeof FAULT_KINDS)[number] | SickKind | 'wrong clock';
 
 const FLIPS: readonly FaultKind[] = ['flipped bit', 'flipped bit before a blackout'];
 const ACCIDENTS: readonly FaultKind[] = ['copies apart', 'copy beside', 'move'];

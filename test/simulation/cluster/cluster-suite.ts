@@ -1,5 +1,6 @@
 import { withoutNeedless } from '../minimise.ts';
 import type { SeedSuite } from '../seed-suite.ts';
+import { withCarelessNodes } from './careless-nodes.ts';
 import { type ClusterPlan, drawPlan } from './cluster-plan.ts';
 import { ClusterTotals, SEEDS_FOR_TOTALS } from './cluster-totals.ts';
 import { type ClusterResult, runPlan, voidReason } from './run-cluster-seed.ts';
@@ -11,7 +12,7 @@ export const clusterSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   name: 'cluster',
   seedsForTotals: SEEDS_FOR_TOTALS,
   makeTotals: () => new ClusterTotals(),
-  drawPlan: (seed) => withUnaskedWipes(withSickNodes(drawPlan(seed))),
+  drawPlan: (seed) => withCarelessNodes(withUnaskedWipes(withSickNodes(drawPlan(seed)))),
   runPlan,
   voidReason,
   minimise: async (plan, runs, fails) => {

@@ -11,6 +11,7 @@ export const ALL_FAULTS: readonly string[] = FAULT_KINDS.map((kind) => `fault ${
 const NEEDED: readonly string[] = [
   ...ALL_FAULTS,
   ...SICK_KINDS.map((kind) => `fault ${kind}`),
+  'fault wrong clock',
   'a broker is degraded',
   'a broker is no longer degraded',
   ...HEALTH_COUNTS,

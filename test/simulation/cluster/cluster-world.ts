@@ -2,6 +2,7 @@ import { type ClusterNode, hostOf, ServerCluster } from '../../support/server-cl
 import type { Scene } from '../actors/scene.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import { History } from '../history.ts';
+import { type Carelessness, retentionLine } from './careless-nodes.ts';
 import { type ClusterPlan, type ClusterShape, VOTERS } from './cluster-plan.ts';
 import { flipBit, newPlaces, oldPlaces } from './flip-bit.ts';
 import { FolderCopies } from './folder-copies.ts';
@@ -92,6 +93,10 @@ export class ClusterWorld {
     return this.#shape.wipesUnasked === true;
   }
 
+  get careless(): Carelessness | undefined {
+    return this.#shape.careless;
+  }
+
   get nowMs(): number {
     return this.cluster.scheduler.nowMs;
   }
@@ -159,7 +164,7 @@ export class ClusterWorld {
       'broker.rack': sites?.[id]?.rack ?? `${id}`,
       ...(sites && { 'broker.machine': sites[id]!.machine }),
     };
-    this.cluster.start(id, { ...settings, ...place }).then(
+    this.cluster.start(id, { ...settings, ...retentionLine(this.#shape, id), ...place }).then(
       () => this.note(() => `node ${id} serves`),
       (error: unknown) => this.#giveUp(this.cluster.node(id), error),
     );

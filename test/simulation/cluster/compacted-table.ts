@@ -15,8 +15,8 @@ const configs = {
   'min.cleanable.dirty.ratio': '0',
   'max.compaction.lag.ms': '300',
   'delete.retention.ms': '500',
-  // The clocks of brokers jump back by hours.
-  'message.timestamp.after.max.ms': '864000000',
+  // The clocks of brokers jump back by months.
+  'message.timestamp.after.max.ms': '86400000000',
 };
 
 /** Sets and deletes keys until the load is over. Returns what every replica must then hold. */

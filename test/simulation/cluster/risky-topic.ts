@@ -33,7 +33,7 @@ export class RiskyTopic {
     const client = await connected(scene);
     const configs = {
       'min.insync.replicas': '1',
-      'message.timestamp.after.max.ms': '864000000',
+      'message.timestamp.after.max.ms': '86400000000',
       'unclean.leader.election.enable': `${!this.#hasRefills}`,
     };
     const topic = { name: RISKY, partitionCount: 1, replicationFactor: REPLICAS, configs };

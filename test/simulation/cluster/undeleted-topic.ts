@@ -12,8 +12,8 @@ const PARTITIONS = 2;
 const SHAPE = {
   partitionCount: PARTITIONS,
   replicationFactor: 3,
-  // The clocks of brokers jump back by hours.
-  configs: { 'message.timestamp.after.max.ms': '864000000' },
+  // The clocks of brokers jump back by months.
+  configs: { 'message.timestamp.after.max.ms': '86400000000' },
 };
 const BRIEF = { timeoutMs: 1_500 };
 

@@ -86,3 +86,41 @@ test('the wrong clock of the controller purges no deleted topic', async () => {
   await pass(120_000);
   expect(await run(client.admin().listDeletedTopics())).toEqual([]);
 });
+
+test('a wrong clock drops no tombstone, and expires no offset', async () => {
+  const { cluster, client, run, pass } = await clientWorld({
+    nodes: 2,
+    settings: {
+      'offsets.retention.minutes': '10080',
+      'offsets.retention.check.interval.ms': '1000',
+      'log.cleaner.backoff.ms': '1000',
+      'offsets.topic.num.partitions': '2',
+    },
+  });
+  const jump = (nodeId, ms) => cluster.servers.node(nodeId).machine.clock.jumpWall(ms);
+  const configs = {
+    'cleanup.policy': 'compact',
+    'min.cleanable.dirty.ratio': '0',
+    'segment.ms': '1000',
+  };
+  await run(client.admin().createTopic({ name: 't', replicationFactor: 1, configs }));
+  await cluster.move('t', 0, 2);
+  const send = async (key, value) => {
+    await run(client.producer().send({ topic: 't', key, value }));
+    await pass(10_000);
+  };
+  await send('gone', null);
+  await send('a', 'x');
+  const groups = ['a', 'b', 'c', 'd'];
+  for (const group of groups)
+    await run(client.admin().resetGroupOffsets(group, [{ topic: 't', to: 'earliest' }]));
+  const left = async () => {
+    await pass(5_000);
+    for (const key of ['b', 'c']) await send(key, 'x');
+    return [(await cluster.values('t'))[0], (await run(client.admin().listGroups())).groups.length];
+  };
+  jump(2, 30 * DAY_MS);
+  expect(await left()).toEqual([null, 4]);
+  jump(1, 30 * DAY_MS);
+  expect(await left()).toEqual(['x', 0]);
+});

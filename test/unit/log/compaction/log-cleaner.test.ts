@@ -38,7 +38,12 @@ function world(ratios: Record<string, number>, settings: object = {}) {
     warn: () => {},
     error: (_: object, message: string) => errors.push(message),
   };
-  const cleaner = new LogCleaner(config, { ...env, metrics: noMetrics }, reporter, () => logs);
+  const cleaner = new LogCleaner(
+    config,
+    { ...env, metrics: noMetrics, confirmedMs: () => env.clock.wallMs() },
+    reporter,
+    () => logs,
+  );
   cleaner.start();
   return { cleaner, scheduler, ratios, names: () => passes, errors };
 }

@@ -128,7 +128,7 @@ async function measureReads(site: Site, bytes: number, rounds: number): Promise<
 }
 
 async function measureReplacement({ cluster, client }: Site, rounds: number): Promise<void> {
-  for (const name of ['local', 'steady']) await client.admin().deleteTopic(name);
+  for (const name of ['local', 'steady']) await client.admin().deleteTopic(name, { purge: true });
   await produce(client, 'cold', large(TAIL_BYTES));
   await sleep(SETTLE_MS);
   await repeat(rounds, async (round) => {

@@ -35,7 +35,7 @@ export async function send(
 ): Promise<unknown> {
   const { name } = step;
   // The plan has warned of the holds that end.
-  const quietly = { ...call, onHoldsEnd: () => {} };
+  const confirmed = { ...call, force: true };
   switch (step.action) {
     case 'create-topic':
     case 'configure-topic':
@@ -43,17 +43,17 @@ export async function send(
     case 'change-replicas':
       return await sendTopicStep(admin, step, call, force);
     case 'delete-topic':
-      return await admin.deleteTopic(name, call);
+      return await admin.deleteTopic(name, { ...call, force });
     case 'create-queue':
       return await admin.createQueue(name, step.spec, call);
     case 'change-queue':
-      return await changeQueue(admin, step, call);
+      return await changeQueue(admin, step, call, force);
     case 'delete-queue':
       return await admin.deleteQueue(name, { ...call, force });
     case 'create-acl':
-      return await admin.grant(grantOf(step.acl)!, quietly);
+      return await admin.grant(grantOf(step.acl)!, confirmed);
     case 'delete-acl':
-      return await admin.deleteAcls(step.acl, quietly);
+      return await admin.deleteAcls(step.acl, confirmed);
     case 'set-quota':
     case 'delete-quota': {
       const { quota, before } = step;
@@ -98,7 +98,12 @@ function explicitSpec({ spec, after: { name: _, ...after } }: QueueChange): Queu
   };
 }
 
-async function changeQueue(admin: Admin, step: QueueChange, call: CallOptions): Promise<void> {
+async function changeQueue(
+  admin: Admin,
+  step: QueueChange,
+  call: CallOptions,
+  force: boolean,
+): Promise<void> {
   const { name } = step;
   const removeTopics = removedTopics(step);
   // Topics leave first, so that no new filter applies to them. But they wait for their successors:
@@ -107,7 +112,7 @@ async function changeQueue(admin: Admin, step: QueueChange, call: CallOptions): 
   const remove = () => removeTopics.length > 0 && admin.alterQueue(name, { removeTopics }, call);
   if (!addsTopics) await remove();
   const changes = overrides(step, (await admin.describeQueue(name, call)).altered);
-  if (Object.keys(changes).length > 0) await admin.alterQueue(name, changes, call);
+  if (Object.keys(changes).length > 0) await admin.alterQueue(name, changes, { ...call, force });
   // The plan has decided the filter, and has given the warnings.
   await admin.createQueue(name, explicitSpec(step), { ...call, onWarning: () => {} });
   if (addsTopics) await remove();

@@ -1,7 +1,6 @@
 import type { Warning } from '../model/client-warnings.ts';
 import { printable, printableBlock } from '../model/printable.ts';
 import { stackTraceOf } from '../model/stack-trace.ts';
-import type { RetentionHold } from '../rpc/generated/varve/v1/admin.ts';
 import { type LogFields, type Logger, silentLogger } from '../telemetry/logger.ts';
 import { VarveError } from './errors.ts';
 
@@ -35,9 +34,6 @@ export function warningLogger(write: (line: string, detail?: string) => void): L
   const logger: Logger = { ...silentLogger, warn, error: warn, child: () => logger };
   return logger;
 }
-
-export const endOfHoldText = ({ queue, topic }: RetentionHold): Warning =>
-  `queue ${queue} loses the last user who may work on ${topic}, so retention may delete its unfinished jobs there`;
 
 /** An application may pass objects with ever new keys. */
 const MAX_WARNINGS = 100;

@@ -39,9 +39,9 @@ export const replicaTranslations: Translations<Pick<typeof adminMethods, Replica
       ),
     ),
   }),
-  electLeaders: ({ partitions, unclean: isUnclean, withoutWitness }, broker) =>
+  electLeaders: ({ partitions, unclean: isUnclean, withoutWitness, force }, broker) =>
     broker
-      .electLeaders({ partitions, isUnclean, ...(withoutWitness && { withoutWitness }) })
+      .electLeaders({ partitions, isUnclean, ...(withoutWitness && { withoutWitness }) }, force)
       .then(toElected),
   unregisterBroker: ({ nodeId }, broker) => broker.unregisterBroker(nodeIdOf(nodeId)).then(nothing),
   replaceBroker: ({ nodeId, force }, broker) =>

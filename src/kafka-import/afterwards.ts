@@ -57,6 +57,7 @@ export async function abandon(
   const names = [
     ...new Set((named ?? liveTopics(image).filter(isBeingImported)).map(({ name }) => name)),
   ];
-  for (const name of names) await cluster.client.admin().deleteTopic(name, cluster.limits);
+  for (const name of names)
+    await cluster.client.admin().deleteTopic(name, { ...cluster.limits, force: true });
   return names;
 }

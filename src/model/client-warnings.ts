@@ -83,7 +83,6 @@ export const WARNING_PHRASES = [
   'an instance with another first topic has the rows',
   'all instances stand by while their topic is missing',
   // Admin
-  'loses the last user who may work on',
   'keeps its filter, which this call omits',
   'loses its filter, which this call omits',
   'a history waits to be undeleted',

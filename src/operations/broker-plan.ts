@@ -1,7 +1,7 @@
 import type { Admin } from '../client/api/admin.ts';
-import { lossIn } from '../model/confirmation.ts';
 import { type Asking, brokerSettingImpacts } from './assess-impact.ts';
-import { type Impact, impactOfLoss } from './impact.ts';
+import type { Impact } from './impact.ts';
+import { validated } from './validation.ts';
 
 export interface BrokerPlan {
   /** `run` confirms those that need it. */
@@ -23,16 +23,10 @@ export async function planBrokerSettings(
   },
   admin: Admin = asking.admin,
 ): Promise<BrokerPlan> {
-  const losses: Impact[] = [];
   const call = { ...(asking.signal && { signal: asking.signal }) };
-  const send = (validateOnly: boolean): Promise<void> =>
-    admin.alterBrokerConfigs(wanted, { ...call, validateOnly, force: losses.length > 0 });
-  await send(true).catch((error: unknown) => {
-    const text = lossIn(error);
-    if (text === undefined) throw error;
-    losses.push(impactOfLoss(text));
-    return send(true);
-  });
+  const send = (validateOnly: boolean, force: boolean): Promise<void> =>
+    admin.alterBrokerConfigs(wanted, { ...call, validateOnly, force });
+  const { losses, force } = await validated((confirmed) => send(true, confirmed));
   const impacts = [...losses, ...(await brokerSettingImpacts(asking, wanted))];
-  return { impacts, run: () => send(false) };
+  return { impacts, run: () => send(false, force) };
 }

@@ -4,18 +4,13 @@ import type { QueueDescription } from '../client/api/admin-queues.ts';
 import { readSetting, type Setting } from '../config/setting.ts';
 import { type Kept, keptBy } from '../log/retention-losses.ts';
 import { topicLogSettings as settings } from '../log/topic-config.ts';
-import { lossOfHeldReplicas } from '../model/confirmation.ts';
+import { lossOfAwaitedReplicas, lossOfHeldReplicas, UNCLEAN_LOSS } from '../model/confirmation.ts';
 import { retentionCovering } from '../model/deduplication.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
-import { nodesText } from '../model/problems.ts';
 import { counted, sizeText, spanText } from '../model/quantities.ts';
 
 // What a change will delete or weaken, in the words of both the command line and the console. Pure.
-
-/** Neither a reader nor a restore can always tell afterwards that offsets were used again. */
-const UNCLEAN_LOSS =
-  'The acknowledged records that it lacks are lost for good, and new records take their offsets. Groups and projections that have read the lost ones may skip the new ones, also after a restore, until you reset them. Transactions may be torn or hang: stop their producers first, and run "varve transaction list" afterwards';
 
 export interface Impact {
   /** One or two sentences, without a capital at the start or a stop at the end. */
@@ -58,10 +53,8 @@ type Logs = readonly (LogSize | undefined)[];
 export const WATCHED_KEYS: readonly string[] = [
   settings.cleanupPolicy,
   settings.deleteRetentionMs,
-  settings.minInsyncReplicas,
   settings.durability,
   settings.uncleanLeaderElection,
-  settings.maxMessageBytes,
 ].map(({ key }) => key);
 
 /**
@@ -84,8 +77,6 @@ export function promisesOf(texts: Settings): Promises {
       minCompactionLagMs: read(settings.minCompactionLagMs),
     }),
     tombstonesMs: read(settings.deleteRetentionMs),
-    batchBytes: read(settings.maxMessageBytes),
-    minInSync: read(settings.minInsyncReplicas),
     isDurable: read(settings.durability) === 'durable',
     isUnclean: read(settings.uncleanLeaderElection),
   };
@@ -93,8 +84,6 @@ export function promisesOf(texts: Settings): Promises {
 
 export interface Promises extends Kept {
   readonly tombstonesMs: number;
-  readonly batchBytes: number;
-  readonly minInSync: number;
   readonly isDurable: boolean;
   readonly isUnclean: boolean;
 }
@@ -107,12 +96,6 @@ const RULES: readonly Rule[] = [
     before.isCompacted &&
     after.tombstonesMs < before.tombstonesMs &&
     `will keep tombstones for ${spanText(after.tombstonesMs)} instead of ${spanText(before.tombstonesMs)}. A reader that is further behind misses deletions`,
-  ({ batchBytes: was }, { batchBytes }) =>
-    batchBytes < was &&
-    `will refuse batches over ${sizeText(batchBytes)} instead of ${sizeText(was)}. Programs that still send larger ones fail`,
-  ({ minInSync: was }, { minInSync }) =>
-    minInSync < was &&
-    `will acknowledge records that have only ${copies(minInSync)}, instead of at least ${was}`,
   (before, after) =>
     before.isDurable &&
     !after.isDurable &&
@@ -206,7 +189,13 @@ export function impactsOfPurge(names: readonly string[], logs: Logs, reason?: st
   if (names.length === 0) return [];
   const loss = lossOf(logs, reason ? 'This' : 'The purge');
   const why = reason ? `, as ${reason}` : '';
-  return [{ ...loss, text: `nobody can undelete ${nameList(names)}${why}. ${loss.text}` }];
+  return [
+    {
+      ...loss,
+      text: `nobody can undelete ${nameList(names)}${why}. ${loss.text}`,
+      ...(reason && loss.deletes && { needsConfirmation: true }),
+    },
+  ];
 }
 
 export function impactsOfDeletingStore(name: string, logs: Logs): Impact[] {
@@ -239,40 +228,21 @@ function impactsOfDroppingJobs(queue: QueueDescription): Impact[] {
   return [{ text, deletes: true }];
 }
 
-/** Whether a change lets a partition go on without its replica on that node. */
-export type GivesUp = (partition: TopicPartition, nodeId: number) => boolean;
-
-/** To give up a replica for which a leader waits has the risk of an unclean election. */
-export function impactsOfEndingWaits(
-  waiting: readonly WaitingPartition[],
-  givesUp: GivesUp,
-): Impact[] {
-  const lostOf = (wait: WaitingPartition) => wait.awaitedIds.filter((id) => givesUp(wait, id));
-  const ended = waiting.filter((wait) => lostOf(wait).length > 0);
-  return Array.from(
-    Map.groupBy(ended, (wait) => nodesText(lostOf(wait))),
-    ([nodes, alike]) => ({
-      text: `this can give up the replica of ${nameList(alike.map(partitionName))} on ${nodes}, for which the leader waits after a crash. It may have the only copy of acknowledged records, which are then lost for good. If you can, start ${nodes} first`,
-      deletes: true,
-    }),
-  );
-}
-
-export const impactsOfEndingHolds = (
+/** The replicas of a node that may have the only copy of acknowledged records. */
+export function impactsOfReplacing(
+  nodeId: number,
   partitions: readonly ListedPartition[],
-  nodeIds: readonly number[],
-): Impact[] =>
-  nodeIds.flatMap((id) => {
-    const held = partitions.filter(
-      ({ isHeld, replicaIds, isrIds }) => isHeld && replicaIds.includes(id) && !isrIds.includes(id),
-    );
-    return held.length > 0 ? impactOfLoss(lossOfHeldReplicas(held, id)) : [];
-  });
-
-/** Whether the new settings let a leader serve without its witness. */
-export function endsWaits(change: Pick<TopicChange, 'before' | 'after'>): boolean {
-  const [before, after] = [promisesOf(change.before), promisesOf(change.after)];
-  return (after.minInSync === 1 && before.minInSync > 1) || (after.isUnclean && !before.isUnclean);
+  waiting: readonly WaitingPartition[],
+): Impact[] {
+  const held = partitions.filter(
+    ({ isHeld, replicaIds, isrIds }) =>
+      isHeld && replicaIds.includes(nodeId) && !isrIds.includes(nodeId),
+  );
+  const awaited = waiting.filter(({ awaitedIds }) => awaitedIds.includes(nodeId));
+  return [
+    ...(held.length > 0 ? [lossOfHeldReplicas(held, nodeId)] : []),
+    ...(awaited.length > 0 ? [lossOfAwaitedReplicas(awaited, nodeId)] : []),
+  ].map(impactOfLoss);
 }
 
 export const UNCLEAN_ELECTION: Impact = {

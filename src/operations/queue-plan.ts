@@ -3,6 +3,7 @@ import type { QueueChanges, QueueSettings } from '../client/api/admin-queues.ts'
 import type { CallOptions } from '../client/api/calls.ts';
 import type { Impact } from './impact.ts';
 import { impactsOfAlteringQueue } from './queue-settings.ts';
+import { validated } from './validation.ts';
 
 export interface QueuePlan {
   /** Missing if the caller may not describe the queue. */
@@ -19,8 +20,12 @@ export async function planQueueChange(
   changes: QueueChanges,
   call: CallOptions = {},
 ): Promise<QueuePlan> {
-  const after = await admin.alterQueue(name, changes, { ...call, validateOnly: true });
+  const send = (validateOnly: boolean, force: boolean): Promise<QueueSettings> =>
+    admin.alterQueue(name, changes, { ...call, validateOnly, force });
+  const { preview: after, losses, force } = await validated((confirmed) => send(true, confirmed));
   const before = (await admin.listQueues(call)).find((each) => each.name === name);
-  const impacts = impactsOfAlteringQueue(before ?? after, after);
-  return { before, after, impacts, run: () => admin.alterQueue(name, changes, call) };
+  const others = impactsOfAlteringQueue(before ?? after, after).filter(
+    ({ text }) => !losses.some((loss) => loss.text.includes(text)),
+  );
+  return { before, after, impacts: [...others, ...losses], run: () => send(false, force) };
 }

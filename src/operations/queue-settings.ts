@@ -1,4 +1,5 @@
 import type { QueueSettings } from '../client/api/admin-queues.ts';
+import { lossOfHolding } from '../model/confirmation.ts';
 import { covers, type QueueFilter } from '../model/queue-filter.ts';
 import { describeQuantity, timeUnits } from '../model/units.ts';
 import type { Impact } from './impact.ts';
@@ -100,7 +101,7 @@ const SETTINGS: Readonly<Record<QueueSettingName, QueueSetting>> = {
     impact: (before, after) =>
       before.holdRetention &&
       !after.holdRetention && {
-        text: `retention will delete the records of ${after.name} before their jobs are finished`,
+        text: lossOfHolding(after.name),
         deletes: true,
       },
   },

@@ -2,12 +2,12 @@ import { outcomesOf } from '../client/admin/failed-items.ts';
 import type { Admin } from '../client/api/admin.ts';
 import type { CreatedTopic } from '../client/api/admin-topics.ts';
 import type { CallOptions, Outcome, ValidateOption } from '../client/api/calls.ts';
-import { lossIn } from '../model/confirmation.ts';
 import { DEDUPLICATION_WINDOW } from '../model/deduplication.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import { type Asking, moveImpacts, tierImpacts, topicSettingImpacts } from './assess-impact.ts';
 import { impactsOfCompression } from './compression-impact.ts';
-import { type Impact, impactOfLoss } from './impact.ts';
+import type { Impact } from './impact.ts';
+import { validated } from './validation.ts';
 
 type Settings = Readonly<Record<string, string>>;
 
@@ -63,27 +63,24 @@ export async function planTopicSteps(
 ): Promise<TopicPlan> {
   const steps = inOrder(wanted);
   const call = { ...(asking.signal && { signal: asking.signal }) };
-  const losses = new Map<TopicStep, Impact>();
-  const send = (step: TopicStep, validateOnly: boolean): Promise<TopicOutcome> =>
-    sendTopicStep(admin, step, { ...call, validateOnly }, losses.has(step), checkMoves);
+  const send = (step: TopicStep, validateOnly: boolean, force: boolean): Promise<TopicOutcome> =>
+    sendTopicStep(admin, step, { ...call, validateOnly }, force, checkMoves);
   const preview = {};
+  const impacts: Impact[] = [];
+  const forced = new Set<TopicStep>();
   for (const step of steps) {
-    const outcome = await send(step, true).catch((error: unknown) => {
-      const text = lossIn(error);
-      if (text === undefined) throw error;
-      losses.set(step, impactOfLoss(text));
-      return send(step, true);
-    });
-    Object.assign(preview, outcome);
+    const checked = await validated((force) => send(step, true, force));
+    Object.assign(preview, checked.preview);
+    impacts.push(...checked.losses);
+    if (checked.force) forced.add(step);
   }
-  const impacts = [...losses.values()];
   for (const step of steps) impacts.push(...(await impactsOf(asking, step, preview)));
   return {
     preview,
     impacts,
     async run() {
       const outcome = {};
-      for (const step of steps) Object.assign(outcome, await send(step, false));
+      for (const step of steps) Object.assign(outcome, await send(step, false, forced.has(step)));
       const created = steps.find((step) => step.action === 'create-topic');
       return {
         ...outcome,
@@ -143,7 +140,7 @@ export async function sendTopicStep(
     }
     case 'change-replicas': {
       const topics = [{ topic: name, replicationFactor: step.to }];
-      const moves = await outcomesOf(admin.reassignPartitions({ topics }, call));
+      const moves = await outcomesOf(admin.reassignPartitions({ topics }, { ...call, force }));
       checkMoves(moves);
       return { moves };
     }

@@ -199,7 +199,9 @@ test('the only node with newer logs than the metadata is recovered, and not repl
   const { stdout } = await run(['quorum', 'recover', folder, '--yes']);
   const [flag] = /--cluster-id=[\w-]+/.exec(stdout);
   await cluster.start(3);
-  expect(await cluster.ask(3, 'partition', 'elect', '--unclean')).toContain('t-0 is led by 3');
+  expect(await cluster.ask(3, 'partition', 'elect', '--unclean', '--yes')).toContain(
+    't-0 is led by 3',
+  );
   await Promise.all(others.map((path) => run(['quorum', 'rejoin', path, flag, '--yes'])));
   await cluster.start(1, 2);
   for (const id of [1, 2]) await admin.addVoter(id);

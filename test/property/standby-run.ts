@@ -212,7 +212,7 @@ export class StandbyRun {
     await cluster.killNode(2);
     await cluster.startNode(3);
     await original.pass(2_000);
-    await run(admin.electLeaders([], { unclean: true }));
+    await run(admin.electLeaders([], { unclean: true, force: true }));
     await cluster.startNode(2);
     await this.#send('lossy');
   }

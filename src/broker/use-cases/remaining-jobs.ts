@@ -1,12 +1,15 @@
 import { metadataLevel, topicByName } from '../../metadata/image.ts';
 import { jobTopicsOf, redriveTopicOf } from '../../metadata/queues.ts';
-import { unconfirmed } from '../../model/confirmation.ts';
+import { demandConfirmation, lossOfHolding, unconfirmed } from '../../model/confirmation.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
 import { partitionName } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
+import { covers } from '../../model/queue-filter.ts';
 import { errorOf } from '../../model/refusal.ts';
+import type { AlterQueueRequest } from '../../rpc/generated/varve/v1/admin.ts';
 import { describeAtLeaders } from '../share/queue-leaders.ts';
+import { isConfirmed } from './kept-records.ts';
 import type { Context } from './use-case.ts';
 
 /**
@@ -33,6 +36,26 @@ export async function checkNoJobsIn(
       throw new ApiError(Errors.LEADER_NOT_AVAILABLE, detail);
     }
   }
+}
+
+/** The end of a hold on retention needs a confirmation, and so does a filter that drops jobs. */
+export async function checkKeptJobs(
+  context: Context,
+  { name, holdRetention, filter, force }: AlterQueueRequest,
+): Promise<void> {
+  const { image } = context.metadata;
+  const queue = image.queues.get(name);
+  if (queue === undefined || isConfirmed(context, force)) return;
+  const losses = queue.holdRetention && holdRetention === false ? [lossOfHolding(name)] : [];
+  // From that level on, the former filter goes on for the jobs that wait.
+  if (filter && metadataLevel(image) < KEPT_JOBS_LEVEL && !covers(filter, queue.filter)) {
+    const { count, isComplete } = (await describeJobs(context, name))(queue.topics);
+    if (count > 0 || !isComplete)
+      losses.push(
+        `queue ${name} drops the waiting jobs that the new filter leaves out; it keeps them after "varve cluster upgrade"`,
+      );
+  }
+  demandConfirmation(losses);
 }
 
 /** Asks the leaders whether a queue may be deleted. */

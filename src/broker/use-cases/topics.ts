@@ -5,8 +5,10 @@ import type {
   TopicChoice,
 } from '../../controller/topics/change-topics.ts';
 import type { CreatedTopic, NewTopic } from '../../controller/topics/create-topics.ts';
+import { checkProtection } from '../../controller/topics/deletion-protection.ts';
 import { hasVersions } from '../../controller/topics/keyed-topics.ts';
 import { rememberedTable, tableOfStore } from '../../controller/topics/snapshot-tables.ts';
+import { mapLimited } from '../../env/concurrency.ts';
 import type { TopicLogConfig } from '../../log/topic-config.ts';
 import {
   COORDINATOR_TOPICS,
@@ -32,6 +34,7 @@ import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import type { Change } from '../access/changes.ts';
 import { type MutationQuota, mutationQuota } from '../access/mutation-quota.ts';
 import { addPartitions, type Confirmed } from './add-partitions.ts';
+import { hasRecords, TOPICS_AT_A_TIME } from './kept-records.ts';
 import { purgeInUse } from './purge-in-use.ts';
 import { RemainingCopies } from './remaining-copies.ts';
 import { onCluster, onTopic, onTopicWithId, toCreate } from './rights.ts';
@@ -88,7 +91,8 @@ export interface TopicUseCases {
   createTopics(topics: readonly NewTopic[], validateOnly: boolean): Promise<CreatedTopic[]>;
   /**
    * @param purge removes them for good; otherwise they can be undeleted for a while
-   * @param force confirms the deletion of internal topics
+   * @param force confirms the deletion of internal topics, and of records that are not kept. Kafka's
+   *   tools give none, and are refused only the former
    */
   deleteTopics(
     choices: readonly TopicChoice[],
@@ -177,8 +181,10 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
         ...(purge && { purge }),
       })),
     consequences: changedSnapshots,
-    async run(context, choices, purge, force = false) {
+    async run(context, choices, purge, force) {
       const { deletedRetentionMs: keptMs } = context.config;
+      const isSurprise = keptMs === 0 && !purge && force === false;
+      const unkept = isSurprise ? await withRecords(context, choices) : [];
       const deletedAtMs = Math.floor(context.clusterTime.latestMs());
       const kept =
         purge || keptMs === 0
@@ -194,7 +200,7 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
       };
       const deleted = allowedItems(
         choices,
-        (choice) => checkDeletion(context, choice, quota, force),
+        (choice) => checkDeletion(context, choice, quota, force ?? false, unkept.includes(choice)),
         (error, choice): DeletedTopic => ({ name: '', ...choice, error }),
         (allowed) =>
           kept === undefined
@@ -269,11 +275,27 @@ const sumOfDone = (
   partitionsAt: (at: number) => number,
 ): number => results.reduce((sum, { error }, at) => sum + (error ? 0 : partitionsAt(at)), 0);
 
+/** Those that the caller may delete, and that may have records. A protection refuses by itself. */
+async function withRecords(
+  context: Context,
+  choices: readonly TopicChoice[],
+): Promise<TopicChoice[]> {
+  const { access, caller, metadata } = context;
+  const found = await mapLimited(choices, TOPICS_AT_A_TIME, async (choice) => {
+    const topic = 'name' in choice ? topicByName(metadata.image, choice.name) : undefined;
+    if (topic === undefined || checkProtection(metadata.image, topic)) return [];
+    if (!access.shows(caller, onTopic('Delete', topic.name))) return [];
+    return (await hasRecords(context, topic.name)) === false ? [] : [choice];
+  });
+  return found.flat();
+}
+
 function checkDeletion(
   context: Context,
   choice: TopicChoice,
   quota: MutationQuota,
   force: boolean,
+  losesRecords: boolean,
 ): Refusal | undefined {
   const {
     access,
@@ -293,7 +315,9 @@ function checkDeletion(
     if (table === undefined || !access.has(context.caller, onTopic('Delete', table.name)))
       return refuse('UNKNOWN_TOPIC_ID', `there is no topic of id ${choice.topicId}`);
   }
-  const loss = lossOfInternalTopic(isByName ? choice.name : (topic?.name ?? ''));
+  const name = isByName ? choice.name : (topic?.name ?? '');
+  const unkept = `nobody can undelete ${name}, as delete.topic.retention.ms is 0. This deletes its records for good`;
+  const loss = lossOfInternalTopic(name) ?? (losesRecords ? unkept : undefined);
   if (loss !== undefined && !force && metadataLevel(image) >= KEPT_JOBS_LEVEL)
     return unconfirmed(loss);
   return quota.take(topic?.partitions.length ?? 0);

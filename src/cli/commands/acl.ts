@@ -9,7 +9,7 @@ import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { formatColumns } from '../output/columns.ts';
-import { revokeOptions } from '../warnings/warn-of-impact.ts';
+import { confirming } from '../warnings/confirm.ts';
 
 const RESOURCES = ['topic', 'group', 'transactionalId', 'cluster'] as const;
 const GRANT_FIELDS = [
@@ -44,7 +44,7 @@ export function addAcl(program: Command, context: CommandContext): void {
       .option('--consumer <TOPIC>', 'to read and describe it', addItem)
       .option('--group <GROUP>', 'to be a member of this group, or a worker of this queue', addItem)
       .option('--transactional-id <ID>', 'to write with it', addItem)
-      .option('--yes', 'do not ask after a warning')
+      .option('--yes', 'confirm that a queue loses its hold on retention')
       .option('--admin', 'to do everything')
       .option('--operation <OPERATION>', 'such as Read or Alter, in place of a role', addItem)
       .option('--topic <TOPIC>', 'what the operation is on', addItem)
@@ -55,9 +55,8 @@ export function addAcl(program: Command, context: CommandContext): void {
   addAdminOptions(grant).action((user, options) =>
     withAdmin(context, options, async (admin, call) => {
       const { mode } = await admin.describeCaller(call);
-      const acls = await admin.grant(
-        { user, ...grantFields(options) },
-        revokeOptions(options, context),
+      const acls = await confirming(options, context, (force) =>
+        admin.grant({ user, ...grantFields(options) }, { ...call, force }),
       );
       for (const doubt of new Set(acls.map(doubtAbout)))
         if (doubt !== undefined) context.errors.tell(`warning: ${printable(doubt)}\n`);
@@ -84,11 +83,12 @@ export function addAcl(program: Command, context: CommandContext): void {
     const fields = grantFields(options);
     if (options.all && Object.keys(fields).length > 0)
       throw new CommandError(ExitCode.usage, '--all goes with no other option that names a right');
-    await withAdmin(context, options, async (admin) => {
-      const call = revokeOptions(options, context);
-      const acls = options.all
-        ? await admin.deleteAcls({ principal: user }, call)
-        : await admin.revoke({ user, ...fields }, call);
+    await withAdmin(context, options, async (admin, call) => {
+      const acls = await confirming(options, context, (force) =>
+        options.all
+          ? admin.deleteAcls({ principal: user }, { ...call, force })
+          : admin.revoke({ user, ...fields }, { ...call, force }),
+      );
       // The user may still have the right through a prefix or a wildcard, so silence would mislead.
       if (acls.length === 0)
         throw new CommandError(

@@ -4,8 +4,9 @@ import { type ListedPartition, listPartitions } from '../../client/admin/partiti
 import { observer, STALE, stateOf } from '../../client/health/observed.ts';
 import { unfinishedUpgrade } from '../../model/features.ts';
 import { partitionName } from '../../model/ids.ts';
-import { drainImpacts, replacementImpacts } from '../../operations/assess-impact.ts';
+import { moveImpacts, replacementImpacts } from '../../operations/assess-impact.ts';
 import { hasLoss } from '../../operations/impact.ts';
+import { validated } from '../../operations/validation.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { wholeNumber } from '../arguments/option-values.ts';
@@ -14,6 +15,7 @@ import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
 import { formatColumns } from '../output/columns.ts';
 import { successes, throwIfAnyFailed } from '../output/outcomes.ts';
+import { confirming } from '../warnings/confirm.ts';
 import { askingOf, warnOfImpact } from '../warnings/warn-of-impact.ts';
 
 const BROKER_HELP = `
@@ -92,7 +94,7 @@ export function addBroker(program: Command, context: CommandContext): void {
     .argument('<NODE-ID...>', 'numbers of the nodes', nodeIds)
     .option('--no-wait', 'end when the moves have begun')
     .option('--dry-run', 'only show what would move')
-    .option('--yes', 'give up held replicas, and do not ask after a warning');
+    .option('--yes', 'confirm a loss, and do not ask after a warning');
   addAdminOptions(drain).action((drainedIds, options) =>
     withAdmin(context, options, async (admin, { signal }) => {
       const { wait, dryRun = false } = options;
@@ -100,11 +102,11 @@ export function addBroker(program: Command, context: CommandContext): void {
       const drained = { drainedIds };
       const brokers = `broker ${drainedIds.join(', ')}`;
       // Validated first: if one partition has nowhere to go, none is moved.
-      const planned = await outcomesOf(
-        admin.reassignPartitions(drained, { signal, validateOnly: true, force: true }),
+      const { preview: planned, losses } = await validated((force) =>
+        outcomesOf(admin.reassignPartitions(drained, { signal, validateOnly: true, force })),
       );
       throwIfAnyFailed(planned, errors);
-      const impacts = await drainImpacts(askingOf(admin, context), planned, drainedIds);
+      const impacts = [...losses, ...(await moveImpacts(askingOf(admin, context), planned))];
       const warned = await warnOfImpact(impacts, options, context);
       const force = options.yes || hasLoss(impacts);
       if (!dryRun)
@@ -156,13 +158,15 @@ export function addBroker(program: Command, context: CommandContext): void {
     .command('replace')
     .description('let a node begin again whose data directory is lost')
     .argument('<NODE-ID>', 'number of the node', wholeNumber(0))
-    .option('--yes', 'give up held replicas, and do not ask after a warning')
+    .option('--yes', 'confirm a loss, and do not ask after a warning')
     .addHelpText('after', REPLACE_HELP);
   addAdminOptions(replace).action((nodeId, options) =>
     withAdmin(context, options, async (admin, call) => {
       const impacts = await replacementImpacts(askingOf(admin, context), nodeId);
       const warned = await warnOfImpact(impacts, options, context);
-      await admin.replaceBroker(nodeId, { ...call, force: options.yes || hasLoss(impacts) });
+      await confirming({ yes: options.yes || hasLoss(impacts) }, context, (force) =>
+        admin.replaceBroker(nodeId, { ...call, force }),
+      );
       return {
         json: { nodeId, ...warned },
         text: `node ${nodeId} can be started with an empty data directory now\n`,

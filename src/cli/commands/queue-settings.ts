@@ -127,7 +127,7 @@ export function addQueueSettings(noun: Command, context: CommandContext): void {
       addUnset,
     )
     .option('--dry-run', 'only show what would change')
-    .option('--yes', 'do not ask after a warning')
+    .option('--yes', 'confirm a loss, and do not ask after a warning')
     .addHelpText('after', ALTER_HELP);
   addAdminOptions(altering).action(async (name, options) => {
     const {

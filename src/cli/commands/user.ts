@@ -8,7 +8,7 @@ import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { readChunks } from '../input/input.ts';
 import { formatColumns } from '../output/columns.ts';
-import { revokeOptions } from '../warnings/warn-of-impact.ts';
+import { confirming } from '../warnings/confirm.ts';
 
 const MAX_INPUT_BYTES = 8 * 1024;
 
@@ -41,7 +41,10 @@ export function addUser(program: Command, context: CommandContext): void {
     .command('delete')
     .description('delete a user and its grants, and close its connections')
     .argument('<NAME>')
-    .option('--yes', 'also if you are logged in as this user; do not ask after a warning');
+    .option(
+      '--yes',
+      'also if you are logged in as this user; confirm that a queue loses its hold on retention',
+    );
   addAdminOptions(remove).action((name, options) =>
     withAdmin(context, options, async (admin, call) => {
       // Whoever deletes another user can still manage users, so only this can lock everybody out.
@@ -49,7 +52,7 @@ export function addUser(program: Command, context: CommandContext): void {
         throw usage(
           `you are logged in as ${name}, and may be the last one who can manage users; delete it as another user, or give --yes`,
         );
-      await admin.deleteUser(name, revokeOptions(options, context));
+      await confirming(options, context, (force) => admin.deleteUser(name, { ...call, force }));
       return { json: { name }, text: `deleted user ${printable(name)}\n` };
     }),
   );

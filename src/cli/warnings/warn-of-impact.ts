@@ -1,6 +1,4 @@
-import type { RevokeOptions } from '../../client/api/admin-access.ts';
 import type { Admin } from '../../client/main.ts';
-import { endOfHoldText } from '../../client/warnings.ts';
 import { printable } from '../../model/printable.ts';
 import type { Asking } from '../../operations/assess-impact.ts';
 import { hasLoss, type Impact } from '../../operations/impact.ts';
@@ -29,14 +27,3 @@ export async function warnOfImpact(
   if (!options.dryRun) await (hasLoss(impacts) ? confirm : askAtTerminal)(options, context);
   return { warnings };
 }
-
-/** The options of a call that takes rights away. */
-export const revokeOptions = (options: ImpactOptions, context: CommandContext): RevokeOptions => ({
-  signal: context.signal,
-  onHoldsEnd: (holds) =>
-    warnOfImpact(
-      holds.map((hold) => ({ text: endOfHoldText(hold), deletes: true })),
-      options,
-      context,
-    ),
-});

@@ -17,10 +17,8 @@ import type {
 } from '../api/admin-access.ts';
 import type { CallOptions } from '../api/calls.ts';
 import { argumentError, varveErrorOf } from '../errors.ts';
-import { onlyKnown, text, topicName, wholeNumber } from '../options.ts';
-import { endOfHoldText } from '../warnings.ts';
+import { forceOf, onlyKnown, text, topicName, wholeNumber } from '../options.ts';
 import type { AdminCalls } from './admin-calls.ts';
-import { BRIEFLY, orNothing } from './briefly.ts';
 
 const RATE_KEYS: { readonly [name in keyof QuotaRates]-?: string } = {
   producerByteRate: 'producer_byte_rate',
@@ -34,17 +32,16 @@ const ACLS_AT_A_TIME = 1_000;
 const REQUEST_CHARACTERS = 300_000;
 
 export function accessMethods(calls: AdminCalls, admin: Admin): AccessMethods {
-  /** A revocation may be urgent, so it goes on without a response. */
-  async function warnOfHolds(
+  /** Whether the caller confirms that holds on retention end. */
+  async function confirms(
     endedBy: Partial<AccessChange>,
-    onHoldsEnd: RevokeOptions['onHoldsEnd'],
-    options: CallOptions,
-  ): Promise<void> {
-    const timeoutMs = Math.min(options.timeoutMs ?? BRIEFLY.timeoutMs, BRIEFLY.timeoutMs);
-    const holds = await orNothing(admin.listRetentionHolds({ ...options, timeoutMs, endedBy }));
-    if (!holds?.length) return;
-    if (onHoldsEnd !== undefined) await onHoldsEnd(holds);
-    else for (const hold of holds) calls.logger.warn({ ...hold }, endOfHoldText(hold));
+    { onHoldsEnd, force, ...options }: RevokeOptions,
+  ): Promise<boolean> {
+    const isForced = forceOf({ force });
+    if (onHoldsEnd === undefined) return isForced;
+    const holds = await admin.listRetentionHolds({ ...options, endedBy });
+    if (holds.length > 0) await onHoldsEnd(holds);
+    return isForced || holds.length > 0;
   }
 
   function salted(password: string): messages.SaltedPassword[] {
@@ -58,17 +55,19 @@ export function accessMethods(calls: AdminCalls, admin: Admin): AccessMethods {
     name: string,
     change: Partial<messages.UserChange>,
     options: CallOptions,
+    force = false,
   ): Promise<void> {
     const base = { name: userName(name), removeAll: true };
     const changes = [{ ...base, passwords: [], removedMechanisms: [], ...change }];
-    orThrow(await calls.call(adminMethods.alterUsers, { changes }, options));
+    orThrow(await calls.call(adminMethods.alterUsers, { changes, force }, options));
   }
 
   async function deleteMatching(
     filters: readonly AclFilter[],
-    options: CallOptions,
+    options: RevokeOptions,
   ): Promise<Acl[]> {
-    const response = await calls.call(adminMethods.deleteAcls, { filters }, options);
+    const force = await confirms({ deletedAcls: filters }, options);
+    const response = await calls.call(adminMethods.deleteAcls, { filters, force }, options);
     orThrow(response);
     return response.results.flatMap(({ acls }) => acls as Acl[]);
   }
@@ -89,10 +88,10 @@ export function accessMethods(calls: AdminCalls, admin: Admin): AccessMethods {
       await alterUser(name, { passwords: salted(password), exists: true }, options);
     },
 
-    async deleteUser(name, { onHoldsEnd, ...options } = {}) {
-      calls.check('deleteUser', options, 'onHoldsEnd');
-      await warnOfHolds({ deletedUsers: [userName(name)] }, onHoldsEnd, options);
-      await alterUser(name, { exists: true }, options);
+    async deleteUser(name, options = {}) {
+      calls.check('deleteUser', options, 'onHoldsEnd', 'force');
+      const force = await confirms({ deletedUsers: [userName(name)] }, options);
+      await alterUser(name, { exists: true }, options, force);
     },
 
     async listUsers(options = {}) {
@@ -100,23 +99,21 @@ export function accessMethods(calls: AdminCalls, admin: Admin): AccessMethods {
       return (await calls.call(adminMethods.listUsers, {}, options)).users;
     },
 
-    async grant(grants, { onHoldsEnd, ...options } = {}) {
-      calls.check('grant', options, 'onHoldsEnd');
+    async grant(grants, options = {}) {
+      calls.check('grant', options, 'onHoldsEnd', 'force');
       const all = aclsIn(grants);
-      if (all.some(({ permission }) => permission === 'deny'))
-        await warnOfHolds({ createdAcls: all }, onHoldsEnd, options);
+      const denies = all.some(({ permission }) => permission === 'deny');
+      const force = denies && (await confirms({ createdAcls: all }, options));
       for (const acls of portionsOf(beginningWith('deny', all)))
-        orThrow(await calls.call(adminMethods.createAcls, { acls }, options));
+        orThrow(await calls.call(adminMethods.createAcls, { acls, force }, options));
       return all;
     },
 
-    async revoke(grants, { onHoldsEnd, ...options } = {}) {
-      calls.check('revoke', options, 'onHoldsEnd');
+    async revoke(grants, options = {}) {
+      calls.check('revoke', options, 'onHoldsEnd', 'force');
       const deleted: Acl[][] = [];
-      for (const filters of portionsOf(beginningWith('allow', aclsIn(grants)))) {
-        await warnOfHolds({ deletedAcls: filters }, onHoldsEnd, options);
+      for (const filters of portionsOf(beginningWith('allow', aclsIn(grants))))
         deleted.push(await deleteMatching(filters, options));
-      }
       return deleted.flat();
     },
 
@@ -138,15 +135,14 @@ export function accessMethods(calls: AdminCalls, admin: Admin): AccessMethods {
       return sorted(found.slice(0, limit));
     },
 
-    async deleteAcls(filter, { onHoldsEnd, ...options } = {}) {
-      calls.check('deleteAcls', options, 'onHoldsEnd');
+    async deleteAcls(filter, options = {}) {
+      calls.check('deleteAcls', options, 'onHoldsEnd', 'force');
       // A value that is undefined by mistake must not widen the filter.
       const values = Object.values(checked(filter));
       if (values.length === 0 || values.some((value) => value === undefined))
         throw argumentError(
           'the filter of `deleteAcls` needs at least one field, and a value for each that it has',
         );
-      await warnOfHolds({ deletedAcls: [checked(filter)] }, onHoldsEnd, options);
       return sorted(await deleteMatching([checked(filter)], options));
     },
 

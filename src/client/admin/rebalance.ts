@@ -3,7 +3,7 @@ import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { ClusterSurvey } from '../api/admin-cluster.ts';
 import type { RebalancePlan } from '../api/admin-replicas.ts';
-import type { CallOptions, Outcome } from '../api/calls.ts';
+import type { CallOptions, ForceOption, Outcome, ValidateOption } from '../api/calls.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { partsOf } from '../cluster/leader-calls.ts';
 import { argumentError, VarveError } from '../errors.ts';
@@ -82,11 +82,12 @@ const isDeleted = ({ code }: VarveError): boolean => code === 'UNKNOWN_TOPIC_OR_
 export async function beginRebalance(
   admin: Admin,
   plan: Pick<RebalancePlan, 'moves'>,
-  options: CallOptions,
+  options: CallOptions & ValidateOption & ForceOption,
 ): Promise<Outcome<TopicPartition>[]> {
+  const { validateOnly: _, force: __, ...call } = options;
   if (!Array.isArray(plan?.moves))
     throw argumentError('`rebalance` takes the result of `planRebalance`');
-  const partitions = await listPartitions(admin, options);
+  const partitions = await listPartitions(admin, call);
   refuseMoving(partitions);
   const now = new Map(partitions.map((each) => [partitionName(each), `${targetIdsOf(each)}`]));
   const moves = plan.moves.filter((move) => now.has(partitionName(move)));

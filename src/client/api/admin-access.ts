@@ -1,6 +1,6 @@
 import type { Acl, AclFilter, Operation } from '../../model/acl.ts';
 import type { Grant } from '../../model/grants.ts';
-import type { CallOptions } from './calls.ts';
+import type { CallOptions, ForceOption } from './calls.ts';
 
 /** A change of rights that is only planned. */
 export interface AccessChange {
@@ -100,10 +100,10 @@ export interface RetentionHoldOptions extends CallOptions {
 }
 
 /** Options of the calls that can take a right away. */
-export interface RevokeOptions extends CallOptions {
+export interface RevokeOptions extends CallOptions, ForceOption {
   /**
    * Is called first if queues will lose their last reader, and with it their hold on retention. If
-   * it throws, nothing changes. By default the client logs a warning.
+   * it throws, nothing changes; otherwise that confirms the change, like `force`.
    */
   readonly onHoldsEnd?: (holds: readonly RetentionHold[]) => unknown;
 }

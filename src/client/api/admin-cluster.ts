@@ -216,7 +216,7 @@ export interface ClusterMethods {
   /**
    * Gives up the data directory of a permanently lost broker, so that its node can start with an
    * empty one. Refused while the broker is in service, or has records that no other broker has.
-   * Giving up a held replica needs `force`.
+   * Giving up a held or awaited replica needs `force`.
    */
   replaceBroker(nodeId: number, options?: CallOptions & ForceOption): Promise<void>;
 

@@ -309,12 +309,12 @@ export interface QueueMethods {
 
   /**
    * Changes only the settings that it names, all or none. They then hold against `createQueue`
-   * until they are set to null.
+   * until they are set to null. `holdRetention: false` needs `force`.
    */
   alterQueue(
     name: string,
     changes: QueueChanges,
-    options?: CallOptions & ValidateOption,
+    options?: CallOptions & ValidateOption & ForceOption,
   ): Promise<QueueSettings>;
 
   /** Makes the brokers hand out no more jobs of a queue. Workers finish those that they have. */

@@ -211,7 +211,8 @@ export interface TopicMethods {
   /**
    * Deletes topics. Their names are free at once. Each can be undeleted until its `purgeAtMs`,
    * which is missing if it is gone for good. An event store takes its table of snapshots along,
-   * also when it is undeleted or purged. An internal topic needs `force`.
+   * also when it is undeleted or purged. An internal topic needs `force`, and so does
+   * one with records if the cluster keeps no deleted topic.
    */
   deleteTopics(
     names: readonly string[],

@@ -2,7 +2,6 @@ import * as v from 'valibot';
 import { orNothing } from '../../client/admin/briefly.ts';
 import type { Admin } from '../../client/api/admin.ts';
 import type { RetentionHoldOptions } from '../../client/api/admin-access.ts';
-import { endOfHoldText } from '../../client/warnings.ts';
 import { whyDeniesNothing } from '../../controller/access/acl-doubts.ts';
 import { ACLS_ARE_OFF } from '../../controller/access/acls.ts';
 import {
@@ -13,6 +12,7 @@ import {
   RESOURCES,
   resourceText,
 } from '../../model/acl.ts';
+import { lossOfHold } from '../../model/confirmation.ts';
 import { ApiError } from '../../model/errors.ts';
 import { aclsOf, type Grant } from '../../model/grants.ts';
 import { counted } from '../../model/quantities.ts';
@@ -75,7 +75,7 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
       summary: `Deletes the user ${user} and its grants, and ends its connections and logins. Its denials stay.${warning}`,
       ...(await endedHolds(admin, { deletedUsers: [user] })),
       typed: user,
-      apply: () => admin.deleteUser(user).then(() => `Deleted ${user}.`),
+      apply: () => admin.deleteUser(user, { force: true }).then(() => `Deleted ${user}.`),
     };
   }),
 
@@ -90,7 +90,7 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
       summary: `Creates ${count} for ${whom}.${wanted.deny ? ' A denial wins over every grant.' : ''}`,
       table: tableOf(acls),
       ...(await endedHolds(admin, { createdAcls: acls })),
-      apply: () => admin.grant(wanted).then(() => `Created ${count}.`),
+      apply: () => admin.grant(wanted, { force: true }).then(() => `Created ${count}.`),
     };
   }),
 
@@ -110,7 +110,8 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
       return {
         summary: `Deletes this ACL: ${aclText(acl)}. Open connections follow at once.`,
         ...(await endedHolds(admin, { deletedAcls: [acl] })),
-        apply: async () => `Deleted ${counted((await admin.deleteAcls(acl)).length, 'ACL')}.`,
+        apply: async () =>
+          `Deleted ${counted((await admin.deleteAcls(acl, { force: true })).length, 'ACL')}.`,
       };
     },
   ),
@@ -195,6 +196,6 @@ async function endedHolds(
   endedBy: Required<RetentionHoldOptions>['endedBy'],
 ): Promise<Pick<Preview, 'warnings' | 'typed'>> {
   const holds = (await orNothing(admin.listRetentionHolds({ endedBy }))) ?? [];
-  const impacts = holds.map((hold) => ({ text: endOfHoldText(hold), deletes: true }));
+  const impacts = holds.map((hold) => ({ text: lossOfHold(hold), deletes: true }));
   return holds.length === 0 ? {} : warningsOf(impacts, holds[0]!.queue);
 }

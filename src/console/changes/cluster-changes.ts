@@ -3,11 +3,12 @@ import type { Admin } from '../../client/api/admin.ts';
 import type { ReassignmentRequest } from '../../client/api/admin-replicas.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
-import { drainImpacts, replacementImpacts } from '../../operations/assess-impact.ts';
+import { moveImpacts, replacementImpacts } from '../../operations/assess-impact.ts';
 import { planBrokerSettings } from '../../operations/broker-plan.ts';
 import { hasLoss, type Impact } from '../../operations/impact.ts';
 import { withUnit } from '../../operations/setting-text.ts';
 import type { TopicOutcome } from '../../operations/topic-plan.ts';
+import { validated } from '../../operations/validation.ts';
 import type { ClusterChange } from '../api.ts';
 import { list, nodeId, partition, text, topic } from '../inputs.ts';
 import { Refusal } from '../refusal.ts';
@@ -128,11 +129,11 @@ export async function planMoves(
   request: ReassignmentRequest,
   summary: string,
 ): Promise<Plan> {
-  const moves = await admin.reassignPartitions(request, { ...DRY_RUN, force: true });
-  const impacts = await drainImpacts(asking, moves, request.drainedIds ?? []);
-  return planOfMoves(summary, moves, impacts, () =>
-    admin.reassignPartitions(request, { force: hasLoss(impacts) }),
+  const { preview, losses, force } = await validated((confirmed) =>
+    admin.reassignPartitions(request, { ...DRY_RUN, force: confirmed }),
   );
+  const impacts = [...losses, ...(await moveImpacts(asking, preview))];
+  return planOfMoves(summary, preview, impacts, () => admin.reassignPartitions(request, { force }));
 }
 
 export const planOfMoves = (

@@ -8,10 +8,11 @@ import {
   MOVE_RATE_KEY,
   moveRows,
 } from '../../operations/rebalance-text.ts';
+import { validated } from '../../operations/validation.ts';
 import type { RebalanceChange } from '../api.ts';
 import { text } from '../inputs.ts';
 import { Refusal } from '../refusal.ts';
-import { type Change, change, DRY_RUN } from './change.ts';
+import { type Change, change, DRY_RUN, warningsOf } from './change.ts';
 
 const MOVES_SHOWN = 500;
 
@@ -24,14 +25,19 @@ export const rebalanceChanges: Readonly<Record<RebalanceChange, Change>> = {
     const plan = await admin.planRebalance();
     const { moves } = plan;
     if (moves.length === 0) throw new Refusal(409, 'no move would make the brokers more even');
+    const { losses, force } = await validated((confirmed) =>
+      admin.rebalance(plan, { ...DRY_RUN, force: confirmed }),
+    );
+    const { warnings = [], ...typed } = warningsOf(losses, 'move');
     const limiting =
       rate === undefined ? '' : ` Sets ${MOVE_RATE_KEY} to ${rate}, also for later moves.`;
     const cut = moves.length > MOVES_SHOWN ? ` The list has the largest ${MOVES_SHOWN}.` : '';
     return {
       summary: `Changes ${counted(moves.length, 'partition')} and copies ${sizeText(copiedBytesOf(plan))}, while clients go on.${limiting}${cut}`,
+      ...typed,
       warnings: (await describesAll(polling, 'topic'))
-        ? []
-        : ['The plan leaves out the topics that you may not see.'],
+        ? warnings
+        : [...warnings, 'The plan leaves out the topics that you may not see.'],
       table: [
         ['Broker', 'Replicas', 'Leaders', 'Size'],
         ...plan.brokers.map((broker) => loadCells(broker, ' → ')),
@@ -39,7 +45,7 @@ export const rebalanceChanges: Readonly<Record<RebalanceChange, Change>> = {
       details: [['Partition', 'From', 'To', 'Copies'], ...moveRows(plan, MOVES_SHOWN, ', ')],
       async apply() {
         if (limit !== undefined) await admin.alterBrokerConfigs(limit);
-        const begun = await admin.rebalance(plan);
+        const begun = await admin.rebalance(plan, { force });
         return `Began to move ${counted(begun.length, 'partition')}.`;
       },
     };

@@ -10,7 +10,7 @@ import type { ChangePlan } from '../change-plan.ts';
 import { changeAndHold } from './partition-changes.ts';
 
 /** The replicas out of service with which an elected leader would compare its log. */
-const absentWitnesses = (
+export const absentWitnesses = (
   { brokers }: MetadataImage,
   { leader, isr, eligible }: PartitionImage,
 ): NodeId[] =>

@@ -2,7 +2,7 @@ import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
 import { hasRemoteRecords, isTiered } from '../../metadata/tiers.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { nodesText } from '../../model/problems.ts';
-import type { Need, Situation } from './situation.ts';
+import type { Evidence, Need, Situation } from './situation.ts';
 
 export const needsBucket = (image: MetadataImage, topic: TopicImage): boolean =>
   isTiered(topic) || hasRemoteRecords(image, topic.topicId);
@@ -11,15 +11,14 @@ export const needsBucket = (image: MetadataImage, topic: TopicImage): boolean =>
  * The brokers that could not serve the old records of a tiered topic. None if no broker could: the
  * records that wait for the bucket then need their replicas all the more.
  */
-export function idsWithoutBucket({ evidence }: Situation): NodeId[] {
-  const reports = [...(evidence?.reports ?? [])];
-  const ids = reports.flatMap(([id, { lacksBucket }]) => (lacksBucket ? id : []));
-  return ids.length < reports.length ? ids.sort((a, b) => a - b) : [];
+export function idsWithoutBucket(reports: Evidence['reports'] = new Map()): NodeId[] {
+  const ids = [...reports].flatMap(([id, { lacksBucket }]) => (lacksBucket ? id : []));
+  return ids.length < reports.size ? ids.sort((a, b) => a - b) : [];
 }
 
 export function bucketNeeds(situation: Situation): Need[] {
   const { image } = situation;
-  const nodeIds = idsWithoutBucket(situation);
+  const nodeIds = idsWithoutBucket(situation.evidence?.reports);
   if (
     nodeIds.length === 0 ||
     ![...image.topics.values()].some((topic) => needsBucket(image, topic))

@@ -26,7 +26,9 @@ export interface Workspace {
 export function* workspaceOf(situation: Situation): Planning<Workspace> {
   const { image, evidence } = situation;
   const layout = brokersOf(situation);
-  const withoutBucket = idsWithoutBucket(situation).map((id) => layout.broker(id));
+  const withoutBucket = idsWithoutBucket(situation.evidence?.reports).map((id) =>
+    layout.broker(id),
+  );
   const entries: Entry[] = [];
   for (const topic of image.topics.values()) {
     const own = layout.addTopic();

@@ -55,7 +55,10 @@ export const alterPartitionReassignments: Api = api(
     const refused = wrong.map((each) => ({ ...each, error }));
     try {
       const wanted = { partitions, topics: [], drained: [] };
-      const moved = [...(await broker.reassignPartitions(wanted, false)), ...refused];
+      const moved = [
+        ...(await broker.reassignPartitions(wanted, false, 'as by Kafka')),
+        ...refused,
+      ];
       return {
         throttleTimeMs: 0,
         ...errorFields(undefined),

@@ -27,7 +27,7 @@ export const createAcls: Api = api(
     const acls = creations.map((each) =>
       fromKafkaAcl({ ...each, patternType: each.resourcePatternType }),
     );
-    const created = broker.createAcls({ acls }, 'as by Kafka');
+    const created = broker.createAcls({ acls, force: true }, 'as by Kafka');
     return { throttleTimeMs: 0, results: await itemErrors(acls, created) };
   },
 );

@@ -30,7 +30,7 @@ export const deleteAcls: Api = api(
   async ({ filters }, { broker }) => {
     const results = await itemErrors(
       filters,
-      broker.deleteAcls({ filters: filters.map(fromKafkaFilter) }),
+      broker.deleteAcls({ filters: filters.map(fromKafkaFilter), force: true }),
     );
     return {
       throttleTimeMs: 0,

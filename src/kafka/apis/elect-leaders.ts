@@ -49,7 +49,7 @@ export const electLeaders: Api = api(
     let errorCode = Errors.NONE.code;
     try {
       const isUnclean = electionType === UNCLEAN;
-      elected = await broker.electLeaders({ partitions, isUnclean });
+      elected = await broker.electLeaders({ partitions, isUnclean }, true);
     } catch (thrown) {
       const error = outcomeOf(thrown);
       errorCode = codeOf(error.error);

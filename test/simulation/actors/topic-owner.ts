@@ -37,7 +37,7 @@ export class TopicOwner {
 
   async delete(): Promise<void> {
     await this.#change(['UNKNOWN_TOPIC_OR_PARTITION'], (options) =>
-      this.#client.admin().deleteTopic(this.topic.name, options),
+      this.#client.admin().deleteTopic(this.topic.name, { ...options, force: true }),
     );
     this.#facts = undefined;
   }

@@ -265,7 +265,9 @@ export class KeyLoad implements ClusterLoad {
         this.#busy.add(name);
         for (; unread.size > 0; await sleep(scene, 2)) {
           const moves = { partitions: [{ ...place, replicaIds }] };
-          await answered(scene, (options) => outcomesOf(admin.reassignPartitions(moves, options)));
+          await answered(scene, (options) =>
+            outcomesOf(admin.reassignPartitions(moves, { ...options, force: true })),
+          );
           await answered(scene, (options) => admin.electLeaders([place], options));
           for (const key of unread) {
             const read = keyRead(topic, key);

@@ -78,7 +78,10 @@ export class Rebalancer {
       );
       return { topic, partition, replicaIds };
     });
-    this.#count('moves by hand', await outcomesOf(admin.reassignPartitions({ partitions }, CALL)));
+    this.#count(
+      'moves by hand',
+      await outcomesOf(admin.reassignPartitions({ partitions }, { ...CALL, force: true })),
+    );
   }
 
   #count(name: keyof Rebalancer['counts'], outcomes: readonly { error: unknown }[]): void {

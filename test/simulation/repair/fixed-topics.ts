@@ -20,7 +20,7 @@ export async function createFixedTopics(stage: Stage): Promise<void> {
   const partitions = [0, 1].map((partition) => ({ topic: PINNED, partition, replicaIds }));
   try {
     await admin.createTopic({ name: PINNED, partitionCount: 2, replicationFactor: 3 }, CALL);
-    await outcomesOf(admin.reassignPartitions({ partitions }, CALL));
+    await outcomesOf(admin.reassignPartitions({ partitions }, { ...CALL, force: true }));
     if (stage.plan.hasSingle)
       await admin.createTopic({ name: SINGLE, partitionCount: 1, replicationFactor: 1 }, CALL);
   } catch (error) {

@@ -66,7 +66,7 @@ test('an unclean election leaves an event, and never fails in silence', async ()
   const { logEnds } = replicas;
   replicas.logEnds = () => [];
   expect(await electUnclean()).toBe('ELIGIBLE_LEADERS_NOT_AVAILABLE');
-  expect(await cluster.run(admin.electLeaders([], { unclean: true }))).toMatchObject([
+  expect(await cluster.run(admin.electLeaders([], { unclean: true, force: true }))).toMatchObject([
     { error: { message: expect.stringContaining('t-0 may still wait') } },
   ]);
   replicas.logEnds = logEnds;

@@ -52,7 +52,7 @@ async function setUp() {
       await crash(1, 2);
       rollBack();
       await start(2);
-      await cluster.run(admin.electLeaders([], { unclean: true }));
+      await cluster.run(admin.electLeaders([], { unclean: true, force: true }));
       await start(1);
     },
     async abortHanging() {

@@ -332,7 +332,7 @@ test.each([
 ])('an unclean election holds only if the topic enables none (%s)', async (isEnabled, held) => {
   const world = await waitingForWitness();
   const set = { 'unclean.leader.election.enable': `${isEnabled}` };
-  await world.cluster.run(world.admin.alterConfigs([{ name: 't', set }]));
+  await world.cluster.run(world.admin.alterConfigs([{ name: 't', set }], { force: true }));
   await world.electUnclean();
   expect([await world.values(), world.heldFor()]).toEqual([['first', 'second'], held]);
 });

@@ -122,7 +122,7 @@ test.for(SEEDS)('transactions survive unclean elections of coordinators: seed %i
     await world.settle();
     cut.rollBack();
     await world.start(2);
-    await cluster.run(admin.electLeaders([], { unclean: true }));
+    await cluster.run(admin.electLeaders([], { unclean: true, force: true }));
     await world.start(1);
     if (random.chance(0.5)) await cluster.run(abortHanging());
   }

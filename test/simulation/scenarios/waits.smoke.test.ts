@@ -44,7 +44,7 @@ test('each change that can give up the awaited replica warns, and no other does'
     ['topic alter t --config retention.ms=1h --dry-run', false],
     ['topic alter other --config min.insync.replicas=1 --dry-run', false],
     ['config set min.insync.replicas=1 --dry-run', true],
-    ['broker replace 2', true],
+    ['broker replace 2 --yes', true],
     ['broker replace 2', false],
   ]) {
     const { code, stderr } = await command(line);
@@ -59,10 +59,13 @@ test('the awaited broker is neither removed nor emptied by a rebalance', async (
   expect((await command('cluster rebalance --no-wait')).code).not.toBe(0);
 });
 
-test('a change says so if the elected node cannot be asked', async () => {
+test('a replacement is refused also if the command cannot ask the elected node', async () => {
   const { cluster, command } = await waiting();
   cluster.wires.cut('clients', hostOf(1));
-  expect((await command('broker replace 2')).stderr).toMatch(/warning: node 1 did not say/);
+  expect(await command('broker replace 2')).toMatchObject({
+    code: 4,
+    stderr: expect.stringMatching(GIVES_UP),
+  });
 });
 
 test('the wait of a deleted topic is named until it ends', async () => {

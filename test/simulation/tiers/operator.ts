@@ -47,7 +47,7 @@ export async function move(
   const admin = client.admin();
   const mayFail = passing('OUTCOME_UNKNOWN');
   await outcomesOf(
-    admin.reassignPartitions({ partitions: [{ ...place, replicaIds }] }, CALL),
+    admin.reassignPartitions({ partitions: [{ ...place, replicaIds }] }, { ...CALL, force: true }),
   ).catch(mayFail);
   await admin.electLeaders([place], CALL).catch(mayFail);
 }

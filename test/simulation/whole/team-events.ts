@@ -75,7 +75,9 @@ export async function revoke(company: Company): Promise<void> {
   );
   model.bank = random.pick(['revoked', 'deleted'] as const);
   const take = (client: Client) =>
-    model.bank === 'revoked' ? client.admin().revoke(TO_READ) : client.admin().deleteUser('bank');
+    model.bank === 'revoked'
+      ? client.admin().revoke(TO_READ, { force: true })
+      : client.admin().deleteUser('bank', { force: true });
   await company.change('operator', take, 'RESOURCE_NOT_FOUND');
   const read = async (client: Client): Promise<void> => {
     const topic = random.pick(SHARED);

@@ -35,7 +35,12 @@ async function staysWhole(client: Client, topic: string, number: number): Promis
   await using producer = client.producer({ value: 'json' });
   await producer.sendBatch(VALUES.map((value) => ({ topic, value })));
   const replicaIds = [1 + (number % 3), 1 + ((number + 1) % 3)];
-  await outcomesOf(admin.reassignPartitions({ partitions: [{ topic, partition: 0, replicaIds }] }));
+  await outcomesOf(
+    admin.reassignPartitions(
+      { partitions: [{ topic, partition: 0, replicaIds }] },
+      { force: true },
+    ),
+  );
   await admin.deleteTopic(topic);
   await admin.undeleteTopic(topic);
   return (await Array.fromAsync(valuesOf(client, topic))).join() === VALUES.join();

@@ -161,17 +161,6 @@ test('a queue that is renamed in two runs is warned of the old records, unless i
   expect(await warningsOf('from: earliest')).toEqual([]);
 });
 
-test('a rollback that lowers max.message.bytes is a warning', async () => {
-  const { run, admin } = await queueWorld();
-  const raised = await run(
-    apply(admin, 'topics: { t: { configs: { max.message.bytes: 4194304 } } }'),
-  );
-  expect(raised.warnings).toEqual([]);
-  expect((await run(apply(admin, 'topics: { t: }'))).warnings.join()).toContain(
-    'will refuse batches',
-  );
-});
-
 test('a `from: latest` that skips records in an added topic is a warning', async () => {
   const { run, admin, send } = await queueWorld();
   await run(apply(admin, 'topics: { n: }'));

@@ -19,7 +19,6 @@ const harms = (before: object, after: object) =>
 
 test.each([
   [{ 'cleanup.policy': 'compact' }, { 'delete.retention.ms': '1' }, 'misses deletions'],
-  [{}, { 'min.insync.replicas': '1' }, 'only 1 copy, instead of at least 2'],
   [{}, { durability: 'replicated' }, 'before they are on disk'],
   [{}, { 'unclean.leader.election.enable': 'true' }, 'that is behind'],
 ])('from %j to %j is a harm', (before, after, text) => {
@@ -28,6 +27,7 @@ test.each([
 
 test.each([
   [{}, { 'delete.retention.ms': '1', 'min.insync.replicas': '3' }],
+  [{}, { 'min.insync.replicas': '1', 'max.message.bytes': '1000' }],
   [{ durability: 'replicated' }, { durability: 'durable' }],
 ])('from %j to %j is none', (before, after) => {
   expect(harms(before, after)).toEqual([]);

@@ -56,7 +56,9 @@ test('a leader that is alone in sync and cannot send its last records hands over
 
 test('an unclean election passes over an unreadable replica for one that is behind', async () => {
   const { cluster, admin, leaderId, replicaIds, partition, send, flip, read } = await open(2);
-  await cluster.run(admin.alterConfigs([{ name: 't', set: { 'min.insync.replicas': 1 } }]));
+  await cluster.run(
+    admin.alterConfigs([{ name: 't', set: { 'min.insync.replicas': 1 } }], { force: true }),
+  );
   const follower = replicaIds.find((id) => id !== leaderId);
   await cluster.stop(follower);
   await send('lost');
@@ -66,7 +68,7 @@ test('an unclean election passes over an unreadable replica for one that is behi
   await cluster.run(Promise.all([leaderId, follower].map((id) => cluster.start(id, settings))));
   await cluster.pass(15_000);
   expect((await partition()).leaderId).toBe(-1);
-  await cluster.run(admin.electLeaders([], { unclean: true }));
+  await cluster.run(admin.electLeaders([], { unclean: true, force: true }));
   await cluster.pass(5_000);
   expect((await partition()).isrIds).toHaveLength(2);
   expect(await read()).toEqual(['safe']);

@@ -16,6 +16,7 @@ import {
   MOVE_RATE_KEY,
   moveRows,
 } from '../../../operations/rebalance-text.ts';
+import { validated } from '../../../operations/validation.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import { awaiting, type Move, untilMoved } from '../../cluster/until-moved.ts';
 import { type CommandResult, withAdmin } from '../../cluster/with-admin.ts';
@@ -23,7 +24,7 @@ import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { formatColumns } from '../../output/columns.ts';
 import { throwIfAnyFailed } from '../../output/outcomes.ts';
-import { askAtTerminal } from '../../warnings/confirm.ts';
+import { warnOfImpact } from '../../warnings/warn-of-impact.ts';
 
 /** `--json` has all. */
 const MAX_SHOWN_MOVES = 100;
@@ -38,7 +39,7 @@ export function addRebalance(noun: Command, context: CommandContext): void {
       'most that a broker sends in a second for moves, from now on; 0 for no limit',
     )
     .option('--no-wait', 'end when the moves have begun')
-    .option('--yes', 'do not ask after the plan')
+    .option('--yes', 'confirm moves that overfill a disk, or go to a node without the bucket')
     .option('--cancel', 'take back all moves that are not finished, and end automatic balancing');
   // The controller carries out the moves, also if this command ends.
   addAdminOptions(rebalance).action(async (options) => {
@@ -68,10 +69,14 @@ export function addRebalance(noun: Command, context: CommandContext): void {
       const plan = await admin.planRebalance({ signal });
       if (!json) await output.write(planText(plan));
       const isToMove = plan.moves.length > 0 && !dryRun;
-      if (isToMove) await askAtTerminal(options, context);
+      const begin = (validateOnly: boolean, force: boolean) =>
+        outcomesOf(admin.rebalance(plan, { signal, validateOnly, force }));
+      // A dry run needs no right to move anything.
+      const checked = isToMove ? await validated((force) => begin(true, force)) : undefined;
+      await warnOfImpact(checked?.losses ?? [], options, context);
       if (!dryRun) await setRate(false);
       if (isToMove) {
-        throwIfAnyFailed(await outcomesOf(admin.rebalance(plan, { signal })), errors);
+        throwIfAnyFailed(await begin(false, options.yes || checked!.force), errors);
         if (wait) await follow(admin, plan.moves, context);
       }
       // Otherwise the controller does this at its next check.

@@ -2,9 +2,9 @@ import type { Command } from 'commander';
 import { outcomesOf } from '../../../client/admin/failed-items.ts';
 import { errorText } from '../../../client/error-text.ts';
 import { VarveError } from '../../../client/errors.ts';
-import { lossOfInternalTopic } from '../../../metadata/internal-topics.ts';
 import { counted, utcText } from '../../../model/quantities.ts';
 import { deletionImpacts } from '../../../operations/assess-impact.ts';
+import { hasLoss } from '../../../operations/impact.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import { addKeyValue, someText } from '../../arguments/option-values.ts';
 import { withClient } from '../../cluster/connection.ts';
@@ -22,14 +22,16 @@ export function addDeletion(noun: Command, context: CommandContext): void {
     .description('delete topics; by default they can be undeleted for a day')
     .argument('<NAME...>')
     .option('--purge', 'remove their records at once and for good')
-    .option('--yes', 'delete also internal topics, and do not ask after a warning');
+    .option('--yes', 'confirm a loss, and do not ask after a warning');
   addAdminOptions(remove).action(async (names, options) => {
     const { errors, signal } = context;
-    const force = names.some(lossOfInternalTopic);
     await withClient(context, options, async (client) => {
       const { purge = false } = options;
       const impacts = await deletionImpacts(askingOf(client.admin(), context), names, purge);
-      const warned = await warnOfImpact(impacts, options, context);
+      const force = options.yes || hasLoss(impacts);
+      // A purge is what was asked for.
+      const yes = options.yes || (purge && !force);
+      const warned = await warnOfImpact(impacts, { yes }, context);
       const topics = await outcomesOf(client.admin().deleteTopics(names, { signal, purge, force }));
       const deleted = successes(topics);
       const shown = [
@@ -95,7 +97,7 @@ export function addDeletion(noun: Command, context: CommandContext): void {
     .description('remove a deleted topic for good')
     .argument('<NAME>')
     .option('--id <ID>', 'which topic of that name (default: all deleted ones)', someText)
-    .option('--yes', 'do not ask after the warning');
+    .option('--yes', 'has no effect, as a purge asks nothing');
   addAdminOptions(purge).action((name, options) =>
     withAdmin(context, options, async (admin, call) => {
       const { id } = options;
@@ -105,7 +107,7 @@ export function addDeletion(noun: Command, context: CommandContext): void {
           text: `the ${name} that was deleted at ${utcText(deletedAtMs)} loses all records of its ${counted(partitionCount, 'partition')} for good${snapshots ? `, and ${snapshots} goes with it` : ''}`,
           deletes: true,
         }));
-      const warned = await warnOfImpact(impacts, options, context);
+      const warned = await warnOfImpact(impacts, { yes: true }, context);
       const ids = await admin.purgeTopic(name, { ...call, ...(id && { topicId: id }) });
       return {
         json: ids.map((topicId) => ({ name, topicId, ...warned })),

@@ -304,7 +304,7 @@ test('records that the log lost behind an open transaction do not replace their 
   await cluster.killNode(2);
   await cluster.startNode(3);
   await world.pass(2_000);
-  await run(admin.electLeaders([], { unclean: true }));
+  await run(admin.electLeaders([], { unclean: true, force: true }));
   await cluster.startNode(2);
   await world.send('t', ['d=1', 'e=1']);
   await run(open);

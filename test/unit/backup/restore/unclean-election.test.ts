@@ -18,7 +18,7 @@ async function lose(world: BackupWorld, write: () => Promise<unknown>, topic = '
   await cluster.killNode(2);
   await cluster.startNode(3);
   await world.pass(2_000);
-  await run(admin.electLeaders([], { unclean: true }));
+  await run(admin.electLeaders([], { unclean: true, force: true }));
   await cluster.startNode(2);
   await world.pass(10_000);
   return { untilMs, backup };
@@ -194,7 +194,7 @@ test('a queue is named if a second election has brought back older records', asy
     await cluster.killNode(from);
     await cluster.startNode(to);
     await world.pass(2_000);
-    await run(admin.electLeaders([], { unclean: true }));
+    await run(admin.electLeaders([], { unclean: true, force: true }));
     await world.pass(10_000);
   };
   await swap(2, 3);

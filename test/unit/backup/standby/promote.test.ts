@@ -102,7 +102,7 @@ test.for(['the last applied backup', 'the newest backup'])(
     await cluster.killNode(2);
     await cluster.startNode(3);
     await original.pass(2_000);
-    await original.run(original.admin.electLeaders([], { unclean: true }));
+    await original.run(original.admin.electLeaders([], { unclean: true, force: true }));
     await write('successor');
     store.failAt(2);
     await follow();

@@ -28,7 +28,8 @@ async function open(replicationFactor, own = {}, settings = {}) {
     cluster.run(client.producer({ value: 'string' }).send({ topic: 't', value }));
   const options = { topics: ['t'], from: 'earliest', until: 'end', value: 'string' };
   const read = () => cluster.run(Array.fromAsync(client.consumer(options), ({ value }) => value));
-  const elect = async () => (await cluster.run(admin.electLeaders([], { unclean: true })))[0];
+  const elect = async () =>
+    (await cluster.run(admin.electLeaders([], { unclean: true, force: true })))[0];
   await send('first');
   const { replicaIds } = await partition();
   return { cluster, admin, replicaIds, start, partition, send, read, elect };
@@ -102,7 +103,9 @@ test('nobody is elected while a candidate in service cannot be asked', async () 
   cluster.wires.cut(hostOf(asked), hostOf(long));
   const ports = { env: cluster.clients.env, transport: cluster.transport };
   const client = await cluster.run(openClient({ brokers: [`${hostOf(asked)}:9095`] }, ports));
-  const [{ error }] = await cluster.run(client.admin().electLeaders([], { unclean: true }));
+  const [{ error }] = await cluster.run(
+    client.admin().electLeaders([], { unclean: true, force: true }),
+  );
   expect(error.message).toContain('have said how many records of t-0 they have; ask again');
   cluster.wires.mend();
   expect((await elect()).leaderId).toBe(long);

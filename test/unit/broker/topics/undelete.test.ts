@@ -239,7 +239,7 @@ describe('a deleted topic', () => {
 describe('a deleted topic is purged', () => {
   test.each([
     ['on request', {}, { purge: true }],
-    ['if the setting keeps none', { 'delete.topic.retention.ms': '0' }, {}],
+    ['if the setting keeps none', { 'delete.topic.retention.ms': '0' }, { force: true }],
   ])('at once %s', async (_, settings, options) => {
     const w = await undoWorld({ settings });
     const [deleted] = await w.run(w.admin.deleteTopics(['t'], options));

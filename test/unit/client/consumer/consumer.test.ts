@@ -421,7 +421,7 @@ test('records that were read and are lost are no reason to miss those in their p
   await cluster.killNode(2);
   await cluster.startNode(3);
   await world.pass(2000);
-  await world.run(world.client.admin().electLeaders([], { unclean: true }));
+  await world.run(world.client.admin().electLeaders([], { unclean: true, force: true }));
   await cluster.fill('orders', 0, 8);
   const records = await world.run(take(consumer, 8));
   expect(records.map(({ offset }) => offset)).toEqual([4, 5, 6, 7, 8, 9, 10, 11]);

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
-import { recordingLogger } from '../../../support/recording-logger.ts';
-import { passwordOf, securedWorld } from '../../../support/secured-world.ts';
+import { securedWorld } from '../../../support/secured-world.ts';
 
 const HOLD = { topic: 'b.visits', queue: 'a.q' };
 const TO_WORK = { consumer: 'b.visits', group: 'a.q' };
@@ -24,19 +23,20 @@ async function teams() {
 }
 
 test.each([
-  ['a revocation', (admin) => admin.revoke({ user: 'a', consumer: 'b.visits' })],
-  ['a denial', (admin) => admin.grant({ user: '*', deny: true, operation: 'Read', group: 'a.q' })],
-  ['a filter', (admin) => admin.deleteAcls({ principal: 'a' })],
-  ['a deletion', (admin) => admin.deleteUser('a')],
+  ['a revocation', (admin, call) => admin.revoke({ user: 'a', consumer: 'b.visits' }, call)],
+  [
+    'a denial',
+    (admin, call) => admin.grant({ user: '*', deny: true, operation: 'Read', group: 'a.q' }, call),
+  ],
+  ['a filter', (admin, call) => admin.deleteAcls({ principal: 'a' }, call)],
+  ['a deletion', (admin, call) => admin.deleteUser('a', call)],
 ])(
-  '%s that takes the last reader ends the hold with a warning, until there is another',
+  '%s that takes the last reader ends the hold once it is confirmed, until there is another',
   async (name, change) => {
     const world = await teams();
-    const lines = [];
-    const root = await world.connect({ auth: passwordOf('root'), logger: recordingLogger(lines) });
+    expect(await world.failure(change(world.admin, {}))).toMatchObject({ reason: 'unconfirmed' });
     expect(await world.isHeld()).toBe(true);
-    await world.run(change(root.admin()));
-    expect(lines.filter(({ level }) => level === 'warn')).toMatchObject([{ fields: HOLD }]);
+    await world.run(change(world.admin, { force: true }));
     await world.cluster.killNode(1).then(() => world.cluster.startNode(1));
     expect(await world.isHeld()).toBe(false);
     expect((await world.run(world.admin.describeQueue('a.q'))).unheldTopics).toEqual(['b.visits']);

@@ -54,6 +54,7 @@ export interface ExplainAccessResponse {
 
 export interface CreateAclsRequest {
   readonly acls: readonly Acl[];
+  readonly force?: boolean | undefined;
 }
 
 export interface CreateAclsResponse {
@@ -62,6 +63,7 @@ export interface CreateAclsResponse {
 
 export interface DeleteAclsRequest {
   readonly filters: readonly AclFilter[];
+  readonly force?: boolean | undefined;
 }
 
 export interface DeleteAclsResponse {
@@ -100,6 +102,7 @@ export interface UserChange {
 
 export interface AlterUsersRequest {
   readonly changes: readonly UserChange[];
+  readonly force?: boolean | undefined;
 }
 
 export interface AlterUsersResponse {

@@ -651,6 +651,7 @@ export interface ElectLeadersRequest {
   readonly partitions: readonly PartitionName[];
   readonly unclean: boolean;
   readonly withoutWitness?: boolean | undefined;
+  readonly force?: boolean | undefined;
 }
 
 export interface PartitionName {
@@ -747,6 +748,7 @@ export interface AlterQueueRequest {
   readonly perKey?: KeyLimits | undefined;
   readonly backlogs: readonly JobRange[];
   readonly settledFilter?: QueueFilter | undefined;
+  readonly force?: boolean | undefined;
 }
 
 export interface AlterQueueResponse {

@@ -193,7 +193,7 @@ export function makeServices(
   given: BrokerDeps,
   life: Life,
 ): BrokerServices {
-  const clusterTime = new ClusterTime(given.clock, () => given.metadata.image);
+  const clusterTime = new ClusterTime(given.clock, given.timers, () => given.metadata.image);
   const deps = { ...given, clusterTime, peerChannels: new PeerChannels(given.connect) };
   const { config, nodeId, topicDefaults } = settings;
   const { clock, controller, metadata, metrics, sessionTimeoutMs, connect } = deps;

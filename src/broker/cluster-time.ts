@@ -1,7 +1,10 @@
-import type { Clock } from '../env/ports.ts';
-import { type MetadataImage, metadataLevel } from '../metadata/image.ts';
+import { delay } from '../env/abortable.ts';
+import type { Clock, Timers } from '../env/ports.ts';
+import { isActive, type MetadataImage, metadataLevel } from '../metadata/image.ts';
 import { SECOND_CLOCK_LEVEL } from '../model/features.ts';
 import { type Now, OtherClocks } from '../model/other-clocks.ts';
+
+const POLL_MS = 50;
 
 /**
  * The true time lies between a broker's own clock and that of the others, if one of them is right. So
@@ -9,11 +12,13 @@ import { type Now, OtherClocks } from '../model/other-clocks.ts';
  */
 export class ClusterTime {
   readonly #clock: Clock;
+  readonly #timers: Timers;
   readonly #image: () => MetadataImage;
   readonly #others = new OtherClocks();
 
-  constructor(clock: Clock, image: () => MetadataImage) {
+  constructor(clock: Clock, timers: Timers, image: () => MetadataImage) {
     this.#clock = clock;
+    this.#timers = timers;
     this.#image = image;
   }
 
@@ -32,6 +37,17 @@ export class ClusterTime {
   // Hot path: called for each append.
   latestMs(): number {
     return Math.max(this.#clock.wallMs(), this.#othersMs() ?? 0);
+  }
+
+  /** `latestMs`, once heartbeats have brought the clock of another broker, if one is in service. */
+  async checkedLatestMs(signal: AbortSignal): Promise<number> {
+    while (this.confirmedMs() === null && this.#hasActivePeers)
+      await delay(POLL_MS, this.#timers, signal);
+    return this.latestMs();
+  }
+
+  get #hasActivePeers(): boolean {
+    return [...this.#image().brokers.values()].filter(isActive).length > 1;
   }
 
   #othersMs(): number | undefined {

@@ -185,7 +185,9 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
       const { deletedRetentionMs: keptMs } = context.config;
       const isSurprise = keptMs === 0 && !purge && force === false;
       const unkept = isSurprise ? await withRecords(context, choices) : [];
-      const deletedAtMs = Math.floor(context.clusterTime.latestMs());
+      const deletedAtMs = Math.floor(
+        await context.clusterTime.checkedLatestMs(context.caller.signal),
+      );
       const kept =
         purge || keptMs === 0
           ? undefined

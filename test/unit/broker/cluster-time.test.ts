@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { clientWorld } from '../../support/client-world.ts';
 
 const DAY_MS = 86_400_000;
@@ -123,4 +124,16 @@ test('a wrong clock drops no tombstone, and expires no offset', async () => {
   expect(await left()).toEqual([null, 4]);
   jump(1, 30 * DAY_MS);
   expect(await left()).toEqual(['x', 0]);
+});
+
+test('a controller that has just started with a clock far behind purges no deleted topic', async () => {
+  const { cluster, client, run, pass, jump } = await withRecords(2, 2);
+  for (const id of [2, 1]) await cluster.killNode(id);
+  jump(1, -30 * DAY_MS);
+  await cluster.startNode(1);
+  await cluster.startNode(2);
+  await cluster.servers.call(1, adminMethods.deleteTopics, { names: ['t'] });
+  jump(1, 30 * DAY_MS);
+  await pass(120_000);
+  expect(await run(client.admin().listDeletedTopics())).toHaveLength(1);
 });

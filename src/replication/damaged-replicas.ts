@@ -1,7 +1,9 @@
 import type { Clock } from '../env/ports.ts';
 import { LeaderEpochs } from '../log/format/leader-epochs.ts';
 import { isActive, type MetadataImage, type PartitionImage } from '../metadata/image.ts';
-import { type NodeId, offset, partitionName } from '../model/ids.ts';
+import { lastUncleanEpoch } from '../metadata/recovery-gaps.ts';
+import { allowsUncleanElection } from '../metadata/topic-safety.ts';
+import { type NodeId, offset, type PartitionId, partitionName } from '../model/ids.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { endOf, isEmpty, type MarkedEnd } from './divergence.ts';
@@ -39,6 +41,8 @@ export class DamagedReplicas {
   readonly #waiting = new Map<Partition, PartitionImage>();
   /** Leaders that have not responded to the last request yet. */
   readonly #asked = new Set<NodeId>();
+  /** The leader epoch that each removed replica had reached, by topic id and partition. */
+  readonly #retiredEpochs = new Map<string, number>();
 
   constructor(self: NodeId, deps: DamagedReplicaDeps) {
     this.#self = self;
@@ -87,6 +91,30 @@ export class DamagedReplicas {
   /** The replica is closed. */
   forget(replica: Partition): void {
     this.#waiting.delete(replica);
+  }
+
+  /** The replica is removed. If it is damaged, its files are kept for now. */
+  retire(replica: Partition): void {
+    this.forget(replica);
+    const { log, topicId, topicPartition, follower } = replica;
+    if (!log.isDamaged || log.isStray) return;
+    const { markerEpoch, lastEpoch } = safeEndOf(replica);
+    const reached = Math.max(0, follower.agreedEpoch, markerEpoch ?? lastEpoch);
+    this.#retiredEpochs.set(`${topicId} ${topicPartition.partition}`, reached);
+  }
+
+  /**
+   * Whether an operator's unclean election, or a recovery, has gone on without the kept files of a
+   * damaged replica. Those from before a restart count as older than any election.
+   */
+  mayBeLastCopy({ topicId, partition }: PartitionId): boolean {
+    const image = this.#deps.image();
+    const topic = image.topics.get(topicId);
+    const state = topic?.partitions[partition];
+    // A recovery may have forgotten the topic, or the partition.
+    if (topic === undefined || state === undefined) return !image.removedTopics.has(topicId);
+    const reached = this.#retiredEpochs.get(`${topicId} ${partition}`) ?? 0;
+    return reached < lastUncleanEpoch(state) && !allowsUncleanElection(image, topic);
   }
 
   /** Asks the leaders of the waiting replicas. Call it regularly. */

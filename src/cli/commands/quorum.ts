@@ -123,7 +123,7 @@ export function addQuorum(program: Command, context: CommandContext): void {
         const { nodeId } = survivor.report;
         survivor.checkSuccessor(clusterId);
         if (!yes) {
-          const detail = `node ${nodeId} will give up its vote, its metadata, and all records that the leaders in cluster ${clusterId} lack; copy the folder if you may need them, then add --yes`;
+          const detail = `node ${nodeId} will give up its vote and its metadata, and serve no record that the leaders in cluster ${clusterId} lack; copy the folder if you may need its metadata, then add --yes`;
           throw new CommandError(ExitCode.refused, detail);
         }
         await survivor.rejoin(clusterId);

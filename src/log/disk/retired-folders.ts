@@ -79,6 +79,16 @@ export class RetiredFolders {
     this.#reporter.warn({ folder: name }, 'the files of a damaged replica are kept for now');
   }
 
+  /** Leaves the chosen ones to the operator. */
+  setDamagedAside(isChosen: (id: PartitionId) => boolean, newId: () => TopicId): void {
+    for (const [name, id] of this.#damaged) {
+      if (!isChosen(id)) continue;
+      this.#damaged.delete(name);
+      this.#reporter.warn({ folder: name }, 'the files of a damaged replica are set aside');
+      this.#later(name, async () => void (await this.retire(name, newId(), 'stray')));
+    }
+  }
+
   removeDamaged(reason: string, isChosen: (id: PartitionId) => boolean): void {
     for (const [name, id] of this.#damaged) {
       if (!isChosen(id)) continue;

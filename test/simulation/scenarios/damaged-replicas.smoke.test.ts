@@ -106,3 +106,55 @@ test('known bad sectors of one topic do not hold up writes to another', async ()
   for (const value of ['a', 'b', 'c']) await cluster.run(producer.send({ topic: 't', value }));
   expect(cluster.scheduler.nowMs - beganMs).toBeLessThan(1_000);
 });
+
+const keptBy = ({ folder }, id: number): string[] =>
+  [...folder(id).entries.keys()].flatMap((name) => /-(stray|damaged)$/.exec(name)?.[1] ?? []);
+
+test('an unreadable only copy is set aside when its partition is recreated', async () => {
+  const world = await written();
+  await world.move(1);
+  await world.send('second');
+  await world.cluster.stop(1);
+  world.damage(1, 'second', 'cut');
+  await world.start(1);
+  await world.cluster.run(world.admin.recreatePartition(PARTITION));
+  await world.settle();
+  expect(keptBy(world, 1)).toEqual(['stray']);
+  expect(await world.problems()).toContainEqual(
+    expect.objectContaining({ kind: 'files-set-aside' }),
+  );
+});
+
+test.for([false, true])(
+  'the kept files of a damaged replica outlast an unclean election (after a restart: %s)',
+  async (restarts) => {
+    const world = await written();
+    const { cluster, start } = world;
+    await world.crash(3);
+    await world.send('second');
+    await cluster.stop(2);
+    world.damage(2, 'second', 'cut');
+    await cluster.run(cluster.start(2));
+    while (keptBy(world, 2).length === 0) await cluster.pass(1);
+    await world.crash(1);
+    if (restarts) await cluster.stop(2);
+    await start(...(restarts ? [2, 3] : [3]));
+    expect([keptBy(world, 2), await world.electUnclean()]).toEqual([['damaged'], undefined]);
+    await world.settle();
+    expect([await world.values(), keptBy(world, 2)]).toEqual([['first'], ['stray']]);
+  },
+);
+
+test('an earlier unclean election keeps no files of a later damage', async () => {
+  const world = await written();
+  await world.crash(3, 2, 1);
+  await world.start(3);
+  await world.electUnclean();
+  await world.start(1, 2);
+  await world.send('second');
+  await world.cluster.stop(2);
+  const before = keptBy(world, 2);
+  world.damage(2, 'second', 'cut');
+  await world.start(2);
+  expect(keptBy(world, 2)).toEqual(before);
+});

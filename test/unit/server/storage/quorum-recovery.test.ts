@@ -6,6 +6,7 @@ import { MetadataQuorum } from '../../../../src/quorum/metadata-quorum.ts';
 import { adminMethods } from '../../../../src/rpc/api/services.ts';
 import { SurvivingNode } from '../../../../src/server/storage/quorum-recovery.ts';
 import { silentLogger } from '../../../../src/telemetry/logger.ts';
+import { written } from '../../../simulation/scenarios/one-partition.ts';
 import { DATA_DIR, ServerCluster } from '../../../support/server-cluster.ts';
 
 /** Nodes 2 and 3 have worked on without node 1. Then all have lost their power. */
@@ -195,3 +196,24 @@ test('old voters wait for a recovered node that answers slowly', async () => {
     expect([2, 3].filter((id) => cluster.node(id).server !== undefined)).toEqual([]);
   }
 });
+
+test.for([false, true])(
+  'a node that rejoins sets aside the records that the recovered one lacks (unreadable: %s)',
+  async (isDamaged) => {
+    const world = await written({ voters: [1, 2, 3] });
+    const { cluster } = world;
+    await world.crash(1);
+    for (const value of ['second', 'third']) await world.send(value);
+    await cluster.stop(2);
+    cluster.crash(3, 'power');
+    if (isDamaged) world.damage(2, 'third', 'cut');
+    const clusterId = await recover(cluster, 1);
+    await rejoin(cluster, 2, clusterId);
+    await world.start(1, 2);
+    await world.settle();
+    expect(await world.values()).toEqual(['first']);
+    expect([...world.folder(2).entries.keys()]).toContainEqual(
+      expect.stringMatching(/^t-0.*-stray$/),
+    );
+  },
+);

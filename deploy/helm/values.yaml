@@ -33,12 +33,14 @@ tls:
 
 access:
   # true enforces rights, and lets clients log in with passwords and tokens, too. Kafka's clients do that
-  # with SASL_SSL at port 9094. It needs tls.enabled. Commands in a pod may do everything, as they use the
-  # certificate of serverSecret: name its subject in superUsers. Port 9644 then has TLS, and /metrics
+  # with SASL_SSL at port 9094. It needs tls.enabled and secret. Port 9644 then has TLS, and /metrics
   # needs a login: see podMonitor.loginSecret.
   enabled: false
-  superUsers: ["User:admin", "User:CN=varve-server"]
-  # A secret with access.yaml, and with the password files that it names. Empty: no first users.
+  # Commands in a pod, the backup and the standby log in as admin. Name no subject of a certificate here
+  # unless only you can get one from the clients' issuer.
+  superUsers: ["User:admin"]
+  # A secret with access.yaml, and with the password files that it names. Its user admin has the password
+  # in the key admin.password, without a line end.
   secret: ""
   # true serves the console, with its login.
   console: false
@@ -132,7 +134,8 @@ tiers:
   envSecret: ""
   serviceAccountName: ""
 
-# A continuous backup, in a pod of its own. It logs in with the certificate of serverSecret.
+# A continuous backup, in a pod of its own. It logs in as admin, or without access.enabled with the
+# certificate of serverSecret.
 backup:
   # s3://BUCKET/PREFIX, or a folder below /backups with claimName. Empty: no backup.
   destination: ""
@@ -154,7 +157,8 @@ backup:
 
 # Makes a new cluster the standby of another site. To promote it, run
 #   kubectl exec deploy/RELEASE-standby -- varve backup restore SOURCE
-# Then clear source, and set a new backup.destination.
+# Then clear source, and set a new backup.destination. With access.enabled, give it the admin.password of the
+# other site, whose users arrive with the promotion.
 standby:
   # The backup.destination of the other site. Empty: an ordinary cluster.
   source: ""

@@ -18,6 +18,13 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- include "varve.annotations" . | trim }}
 {{- end }}
 
+{{/* A password, as whoever gets certificates from the clients' issuer could ask for any subject. */}}
+{{- define "varve.login" -}}
+- {name: VARVE_USERNAME, value: admin}
+- name: VARVE_PASSWORD
+  valueFrom: {secretKeyRef: {name: {{ .Values.access.secret }}, key: admin.password}}
+{{- end }}
+
 {{/* The settings that follow from the values. Kubernetes fills in each $(NAME). */}}
 {{- define "varve.settings" -}}
 {{- $domain := printf "%s-nodes.$(POD_NAMESPACE).svc.%s" .Release.Name .Values.clusterDomain }}
@@ -51,8 +58,10 @@ peer.tls.ca.file: /etc/varve/peer/ca.crt
 {{- end }}
 # For commands that run in the pod.
 brokers: $(POD_NAME).{{ $domain }}:9095
+{{- if not .Values.access.enabled }}
 tls.cert: /etc/varve/server/tls.crt
 tls.key: /etc/varve/server/tls.key
+{{- end }}
 tls.ca: /etc/varve/server/ca.crt
 {{- else }}
 insecure: true

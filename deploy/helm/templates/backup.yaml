@@ -67,6 +67,10 @@ spec:
             - {name: VARVE_BROKERS, value: {{ join "," $brokers | quote }}}
             {{- if $.Values.tls.enabled }}
             - {name: VARVE_TLS_CA, value: /etc/varve/server/ca.crt}
+            {{- end }}
+            {{- if $.Values.access.enabled }}
+            {{- include "varve.login" $ | nindent 12 }}
+            {{- else if $.Values.tls.enabled }}
             - {name: VARVE_TLS_CERT, value: /etc/varve/server/tls.crt}
             - {name: VARVE_TLS_KEY, value: /etc/varve/server/tls.key}
             {{- end }}
@@ -92,7 +96,7 @@ spec:
       volumes:
         {{- if $.Values.tls.enabled }}
         - name: server
-          secret: {secretName: {{ $.Values.tls.serverSecret }}, defaultMode: 288}
+          secret: {secretName: {{ $.Values.tls.serverSecret }}, defaultMode: 288{{ if $.Values.access.enabled }}, items: [{key: ca.crt, path: ca.crt}]{{ end }}}
         {{- end }}
         {{- with $backup.keySecret }}
         - name: key

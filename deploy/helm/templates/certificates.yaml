@@ -27,10 +27,10 @@ metadata:
 spec:
   secretName: {{ get $.Values.tls (print $role "Secret") }}
   issuerRef: {{ toJson $issuer }}
-  # The subject of certificates.sh, which access.superUsers names.
+  # The subject of certificates.sh.
   commonName: varve-{{ $role }}
   dnsNames: {{ toJson $names }}
-  # Nodes, the backup and commands in a pod also log in with these certificates.
+  # Nodes also log in with these certificates. Without access.enabled, so do the backup and commands in a pod.
   usages: [digital signature, server auth, client auth]
   privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
 {{- end }}

@@ -4,6 +4,9 @@
 {{- if and .Values.access.enabled (not .Values.tls.enabled) }}
 {{- fail "access.enabled needs tls.enabled" }}
 {{- end }}
+{{- if and .Values.access.enabled (not .Values.access.secret) }}
+{{- fail "access.enabled needs access.secret, with the user admin in access.yaml and its password in admin.password" }}
+{{- end }}
 {{- if and (or .Values.access.secret .Values.access.console) (not .Values.access.enabled) }}
 {{- fail "access.secret and access.console need access.enabled" }}
 {{- end }}
@@ -126,6 +129,9 @@ spec:
             # The host name of a pod is its own name, which says nothing about its machine.
             - name: POD_MACHINE
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            {{- if .Values.access.enabled }}
+            {{- include "varve.login" . | nindent 12 }}
+            {{- end }}
             {{- range $key, $value := $settings }}
             - name: VARVE_{{ $key | upper | replace "." "_" }}
               {{- if kindIs "slice" $value }}{{ $value = join "," $value }}{{ end }}

@@ -290,7 +290,11 @@ async function runChart(hosts: Hosts, isSecure: boolean): Promise<void> {
   const secrets = newVolume(hosts);
   await makeCertificates(secrets, [`*.${domain}`]);
   mkdirSync(`${secrets}/access`);
-  writeFileSync(`${secrets}/access/access.yaml`, 'users: { shop: secret }');
+  writeFileSync(
+    `${secrets}/access/access.yaml`,
+    'users: { shop: secret, admin: { passwordFile: admin.password } }',
+  );
+  writeFileSync(`${secrets}/access/admin.password`, 'of the admin');
   mkdirSync(`${secrets}/key`);
   const podOf = ({ env: variables, volumeMounts }: typeof node, index: number): Container => {
     const name = `${metadata.name}-${index}`;
@@ -303,7 +307,9 @@ async function runChart(hosts: Hosts, isSecure: boolean): Promise<void> {
     const env: Record<string, string> = {};
     for (const { name: key, value, valueFrom } of variables) {
       const expanded = value?.replace(/\$\((\w+)\)/g, (all: string, of: string) => env[of] ?? all);
-      env[key] = expanded ?? fields.get(valueFrom.fieldRef.fieldPath) ?? '';
+      const secret = valueFrom?.secretKeyRef?.key;
+      const stored = secret && readFileSync(`${secrets}/access/${secret}`, 'utf8');
+      env[key] = expanded ?? stored ?? fields.get(valueFrom.fieldRef.fieldPath) ?? '';
     }
     const mounts: Record<string, string> = {};
     for (const { name: volume, mountPath } of volumeMounts) {

@@ -1,4 +1,4 @@
-import { deepStrictEqual, match, rejects, strictEqual } from 'node:assert/strict';
+import { deepStrictEqual, doesNotMatch, match, rejects, strictEqual } from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:https';
@@ -183,7 +183,10 @@ export const kubernetesSuite: Suite<ApiServer> = {
       };
       const ingress = { host: 'varve.example.com', tlsSecret: 'public', className: 'nginx' };
       await api.validate(
-        await renderChart({ external: { service, ingress }, access: { enabled: true } }),
+        await renderChart({
+          external: { service, ingress },
+          access: { enabled: true, secret: 'users' },
+        }),
         6,
       );
       await api.validate(
@@ -196,6 +199,17 @@ export const kubernetesSuite: Suite<ApiServer> = {
         /needs tls.enabled/,
       );
     },
+    'no certificate of the clients’ issuer is a super user, and the backup has no key':
+      async () => {
+        const backup = { destination: 's3://bucket/logs' };
+        const chart = await renderChart({ access: { enabled: true, secret: 'users' }, backup });
+        doesNotMatch(chart, /CN=|VARVE_TLS_KEY/);
+        match(
+          chart,
+          /secretName: varve-server, defaultMode: 288, items: \[\{key: ca.crt, path: ca.crt\}\]/,
+        );
+        await rejects(renderChart({ access: { enabled: true } }), /needs access.secret/);
+      },
     'it accepts the chart with the HTTP API, which is off by default': async (api) => {
       const external = { service: { type: 'LoadBalancer' } };
       strictEqual((await renderChart({ external })).includes('9096'), false);
@@ -229,7 +243,7 @@ export const kubernetesSuite: Suite<ApiServer> = {
       const [nodes] = objectsOf(chart, 'StatefulSet');
       strictEqual(nodes.spec.template.metadata.labels[monitor.spec.jobLabel], 'varve');
 
-      const access = { enabled: true };
+      const access = { enabled: true, secret: 'users' };
       await rejects(renderChart({ podMonitor: { enabled: true }, access }), /loginSecret/);
       const podMonitor = { enabled: true, loginSecret: 'prometheus' };
       const withTls = await renderChart({ podMonitor, access });

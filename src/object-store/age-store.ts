@@ -72,6 +72,10 @@ export class AgeStore implements Store {
     return await this.#store.expiryOf?.(storedName(name), signal);
   }
 
+  async hidesRules(signal?: AbortSignal): Promise<boolean> {
+    return (await this.#store.hidesRules?.(signal)) ?? false;
+  }
+
   async keyIdOf(name: string, signal?: AbortSignal): Promise<string | undefined> {
     return (this.#headers.get(name) ?? (await this.#fetchHeader(name, { signal })))?.keyId;
   }

@@ -86,6 +86,12 @@ interface Aws4Fetch {
   ) => { sign(): Promise<{ url: URL; headers: Headers }> };
 }
 
+interface Lifecycle {
+  /** Undefined if the policy or the server does not let the store read them. */
+  readonly rules: readonly ExpiryRule[] | undefined;
+  readonly isDenied: boolean;
+}
+
 /** Keeps objects in a bucket of S3, or of a server that speaks its protocol. */
 export class S3Store implements Store {
   readonly location: string;
@@ -99,7 +105,7 @@ export class S3Store implements Store {
   #tiers = { day: 0, isArchived: new Map<string, boolean>() };
   /** Fixed by the first signed request, so that an edit of a profile moves no running process. */
   #address: Address | undefined;
-  #lifecycle: { readonly rules: readonly ExpiryRule[] | undefined } | undefined;
+  #lifecycle: Lifecycle | undefined;
   #hasWarned = false;
 
   /** @param location `s3://BUCKET/PREFIX` */
@@ -201,28 +207,34 @@ export class S3Store implements Store {
 
   async expiryOf(name: string, signal?: AbortSignal): Promise<Expiry | undefined> {
     const key = this.#prefix + name;
-    const rules = (await this.#rules(signal))?.filter(({ prefix }) => key.startsWith(prefix));
+    const rules = (await this.#readLifecycle(signal)).rules?.filter(({ prefix }) =>
+      key.startsWith(prefix),
+    );
     if (rules?.length === 0) return undefined;
     const headers = await this.#head(name, signal);
     if (headers === undefined) return undefined;
     return rules === undefined ? announcedExpiry(headers) : expiryByRules(rules, headers);
   }
 
-  /** Undefined if the policy or the server does not let this store read them. */
-  async #rules(signal?: AbortSignal): Promise<readonly ExpiryRule[] | undefined> {
-    if (this.#lifecycle !== undefined) return this.#lifecycle.rules;
+  async hidesRules(signal?: AbortSignal): Promise<boolean> {
+    return (await this.#readLifecycle(signal)).isDenied;
+  }
+
+  async #readLifecycle(signal?: AbortSignal): Promise<Lifecycle> {
+    if (this.#lifecycle !== undefined) return this.#lifecycle;
     const maxBytes = MAX_LIFECYCLE_BYTES;
     const response = await this.#send({ method: 'GET', path: '?lifecycle', maxBytes, signal });
     // An outage says nothing about the rules, and the header may be wrong.
     if (isOutage(response)) this.#check(response, 'read', 'the lifecycle configuration');
     const hasNone = codeOf(response) === 'NoSuchLifecycleConfiguration';
     const rules = hasNone ? [] : parseExpiryRules(textOf(response.body));
-    this.#lifecycle = { rules };
+    const lifecycle = { rules, isDenied: response.status === 403 };
+    this.#lifecycle = lifecycle;
     const forget = (): void => {
       this.#lifecycle = undefined;
     };
     this.#deps.timers.after(RULES_KEPT_MS, forget).unref();
-    return rules;
+    return lifecycle;
   }
 
   /** Undefined if there is no such object. */

@@ -42,6 +42,8 @@ export interface Store {
   remove(name: string, signal?: AbortSignal): Promise<void>;
   /** Undefined if no rule expires the object, or it is missing. Only a store with rules has it. */
   expiryOf?(name: string, signal?: AbortSignal): Promise<Expiry | undefined>;
+  /** Whether it may not read the rules, so that `expiryOf` may miss one. */
+  hidesRules?(signal?: AbortSignal): Promise<boolean>;
 }
 
 /** When a lifecycle rule of the bucket deletes an object. */

@@ -113,6 +113,11 @@ export class Bucket {
     return await this.#request('get', (store, signal) => store.expiryOf!(name, signal));
   }
 
+  async hidesRules(): Promise<boolean> {
+    if (this.#store?.hidesRules === undefined) return false;
+    return await this.#request('get', (store, signal) => store.hidesRules!(signal));
+  }
+
   get keyIds(): readonly string[] {
     return this.#store?.keyIds ?? [];
   }

@@ -1,6 +1,7 @@
 import { type Arrivals, arrivalBefore } from '../log/arrivals.ts';
 import type { TierPointer } from '../metadata/tiers.ts';
 import { type Expiry, expiryText } from '../object-store/store.ts';
+import type { Bucket } from './bucket.ts';
 import type { ChunkEntry, Entry } from './format/manifest.ts';
 import type { PartitionObjects } from './partition-objects.ts';
 
@@ -86,6 +87,31 @@ export class ExpiryWatch {
       }
     }
     return undefined;
+  }
+}
+
+/** Finds out whether this node may read the lifecycle rules. Eviction goes on either way. */
+export class RuleAccess {
+  problem: string | undefined;
+  readonly #bucket: Bucket;
+  #ticksLeft = 0;
+
+  constructor(bucket: Bucket) {
+    this.#bucket = bucket;
+  }
+
+  /** Call it at each tick, and `check` if it says so. */
+  isDue(): boolean {
+    return --this.#ticksLeft < 0;
+  }
+
+  /** @throws StoreError */
+  async check(): Promise<void> {
+    const isHidden = await this.#bucket.hidesRules();
+    this.#ticksLeft = isHidden ? ALERT_TICKS : QUIET_TICKS;
+    this.problem = isHidden
+      ? "the bucket's lifecycle rules cannot be read, so one that deletes records may go unnoticed; allow s3:GetLifecycleConfiguration"
+      : undefined;
   }
 }
 

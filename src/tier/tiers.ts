@@ -9,6 +9,7 @@ import { rateOf, type TierRates, tierRateSettings } from '../replication/dynamic
 import type { Partition } from '../replication/partition.ts';
 import type { VerifyTierRequest, VerifyTierResponse } from '../rpc/generated/varve/v1/admin.ts';
 import { Bucket, NO_URL } from './bucket.ts';
+import { RuleAccess } from './expiry-watch.ts';
 import type { SharedDeps } from './leader/tier-leader.ts';
 import { Uploader } from './leader/uploader.ts';
 import { LookUps } from './look-ups.ts';
@@ -30,6 +31,7 @@ const VERIFYING_MS = 3_000;
 export class Tiers {
   readonly bucket: Bucket;
   readonly ownership: Ownership;
+  readonly ruleAccess: RuleAccess;
   /** For the data directory. */
   readonly remoteLogs: RemoteLogs;
   readonly #deps: SharedDeps;
@@ -41,6 +43,7 @@ export class Tiers {
   readonly #probing: Task;
   readonly #purging: Task;
   readonly #describing: Task;
+  readonly #readingRules: Task;
   readonly #catalog: TopicCatalog;
   /** The topics that have `remote.storage.enable=true`. */
   readonly #enabled = new Set<TopicId>();
@@ -78,6 +81,8 @@ export class Tiers {
     this.#probing = new Task('use the bucket', deps);
     this.#purging = new Task('remove the objects of a purged topic', deps);
     this.#describing = new Task('write the settings of topics to the bucket', deps);
+    this.#readingRules = new Task('read the lifecycle rules', deps);
+    this.ruleAccess = new RuleAccess(bucket);
     this.#catalog = new TopicCatalog(bucket, ownership, deps);
     const lookUps = new LookUps(timers);
     this.remoteLogs = {
@@ -214,6 +219,8 @@ export class Tiers {
     else if (this.#mustProbe) this.#probing.start(() => this.#probe());
     this.#purging.start(() => this.#sweepPurged());
     if (this.#needsBucket) this.#describing.start(() => this.#catalog.update());
+    if (this.ownership.isOwner && this.ruleAccess.isDue())
+      this.#readingRules.start(() => this.ruleAccess.check());
     const neededBytes = await this.#deps.logs.bytesToEvict();
     this.#replicas = new Map(this.#findReplicas());
     const sizeOf = ({ log }: Partition): number =>

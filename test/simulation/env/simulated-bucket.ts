@@ -33,6 +33,8 @@ export class SimulatedBucket {
   onListed: (folder: string, after: string) => void = () => {};
   /** The lifecycle rules. */
   expiryOf: ((name: string) => Expiry | undefined) | undefined;
+  /** If set when a node starts, its store has rules, and this says whether it may read them. */
+  hidesRules: boolean | undefined;
 
   /** As one process sees it. */
   storeOf(
@@ -78,6 +80,9 @@ export class SimulatedBucket {
         );
       },
       expiryOf: async (name) => this.expiryOf && send('get', name, () => this.expiryOf?.(name)),
+      ...(this.hidesRules !== undefined && {
+        hidesRules: () => send('get', '?lifecycle', () => this.hidesRules === true),
+      }),
       remove: (name) => send('remove', name, () => void objects.delete(name)),
     };
   }

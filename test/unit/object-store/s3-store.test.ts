@@ -420,6 +420,15 @@ test.for([
   expect(await store.expiryOf('x')).toEqual(expiry);
 });
 
+test.for([
+  [error(403, 'AccessDenied'), true],
+  [error(404, 'NoSuchLifecycleConfiguration'), false],
+  [error(501, 'NotImplemented'), false],
+  [lifecycle(ruleOf(days(3))), false],
+] as const)('only a denial hides the rules (%#)', async ([response, isHidden]) => {
+  expect(await storeAt('s3://bucket', [response]).store.hidesRules()).toBe(isHidden);
+});
+
 test('rules are kept for a while, and an outage is not taken for their absence', async () => {
   const responses = [lifecycle(ruleOf(days(3))), HEAD, [404], [503]] as Response[];
   const { store, firing } = storeAt('s3://bucket', responses);

@@ -75,3 +75,19 @@ test('a short disk evicts only what it must, and the alert has the date', async 
   expect(await problems()).toContain('before offset 15');
   expect(await metrics.expose()).toContain(`tier_expiry_timestamp_seconds ${atMs / 1000}`);
 });
+
+test('health says that the rules cannot be read, and eviction goes on', async () => {
+  const world = await expiring();
+  world.rule.matches = () => false;
+  world.bucket.hidesRules = true;
+  await world.servers.stop(1);
+  await world.start(1);
+  await world.fill(50);
+  expect(world.localStart()).toBe(45);
+  expect((await world.run(world.admin.checkHealth())).problems).toContainEqual(
+    expect.objectContaining({ cause: expect.stringContaining('s3:GetLifecycleConfiguration') }),
+  );
+  world.bucket.hidesRules = false;
+  await world.pass(8_000);
+  expect(await world.problems()).toBe('');
+});

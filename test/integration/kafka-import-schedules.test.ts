@@ -394,7 +394,7 @@ test('a closed topic gives and takes no offsets, as the import may still change 
   expect(await commit()).toMatchObject({ errorCode: 0 });
 });
 
-test('a member that subscribes to a closed topic goes on with its others, and gets it when it opens', async () => {
+test('a member that subscribes to a closed topic does not make its offsets look absent', async () => {
   const world = await importWorld(undefined, {}, { kafka: '127.0.0.1:0' });
   await world.send('a=1');
   await world.copy();
@@ -406,12 +406,11 @@ test('a member that subscribes to a closed topic goes on with its others, and ge
   await eventually(() => values).toHaveLength(1);
   const caller = new KafkaCaller(world.target.kafkaAddress);
   onTestFinished(() => caller.close());
-  // Java's classic consumer repeats its whole request while one partition has an error.
   const { topics } = await caller.ask('OffsetFetch', 5, {
     groupId: 'g',
     topics: [{ name: 't', partitionIndexes: [0] }],
   });
-  expect(topics[0].partitions).toMatchObject([{ errorCode: 0 }]);
+  expect(topics[0].partitions).toMatchObject([{ errorCode: Errors.UNSTABLE_OFFSET_COMMIT.code }]);
   await world.finish();
   await eventually(() => values).toHaveLength(2);
   await consumer.close();

@@ -255,13 +255,41 @@ test.each(['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'])(
     await world.send('a=1');
     let logins = 0;
     world.proxy.edits.SaslHandshake = () => logins++;
-    const { stdout, stderr } = await world.finish(from(password));
+    const { stdout, stderr } = await world.finish(`${from(password)} --force --keep-access-mode`);
     expect(logins).toBeGreaterThan(1);
     expect(stdout).toContain('disks: not checked');
     expect(stdout + stderr).not.toContain('long');
     expect(await recordsOf(world.client)).toHaveLength(1);
   },
 );
+
+test('an import hides no group, and opens no protected topic to everybody', async () => {
+  using folder = new TemporaryFolder();
+  const world = await importWorld(undefined, {
+    users: { mover: 'secret' },
+    grants: [{ user: 'mover', operation: ['Read', 'DescribeConfigs'], topic: 't' }],
+  });
+  await world.send('a=1');
+  await world.kafka.admin().resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]);
+  const jaas = `org.apache.kafka.common.security.plain.PlainLoginModule required username="mover" password="secret";`;
+  writeFileSync(
+    `${folder.path}/client.properties`,
+    `security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=${jaas}\n`,
+  );
+  const line = `t --from ${folder.path}/client.properties`;
+  const expectRefusal = async (options: string, text: string) => {
+    const result = await world.run(`${line} --finish --yes ${options}`);
+    expect.soft(result).toMatchObject({ code: 4, stderr: expect.stringContaining(text) });
+    expect.soft(await world.client.admin().listTopics()).toEqual([]);
+  };
+  await expectRefusal('--keep-access-mode', 'Describe on the cluster');
+  await expectRefusal('--force', '--keep-access-mode');
+  await world.kafka
+    .admin()
+    .grant({ user: 'mover', operation: 'Describe', cluster: true, group: '*' });
+  await expectRefusal('--force', '--keep-access-mode');
+  expect((await world.finish(`${line} --keep-access-mode`)).stdout).toContain('offsets: g');
+});
 
 test('the printed ACLs give Varve the same rights, with prefixes and denials', async () => {
   using folder = new TemporaryFolder();
@@ -302,6 +330,7 @@ test('the commands of the manual move two topics, and its program brings later r
       [
         '-ec',
         script
+          .replace(/^varve kafka import.*/gm, '$& --keep-access-mode')
           .replace(/^varve/gm, `"${process.execPath}" "${entryOf('cli')}"`)
           .replace(/^(?=.*import)/, 'exec '),
       ],

@@ -8,6 +8,7 @@ import type { TopicPartition } from '../../model/ids.ts';
 // A topic is closed while a restore or an import fills it, and may still change its offsets. A
 // consumer asks for them only once, so one of the two must wait. The command waits while a member
 // subscribes to the topic, as that may have other topics to read. Other consumers wait for the command.
+// During an import all that ask wait, as an offset that has yet to arrive would look absent.
 
 export const TAKES_NO_OFFSETS: ProtocolError = {
   ...Errors.COORDINATOR_LOAD_IN_PROGRESS,
@@ -33,8 +34,10 @@ export function unsettledPartitions(
   topics: readonly string[],
 ): TopicPartition[] {
   return [...new Set(topics)].flatMap((topic) => {
-    if (!isClosed(image, topic) || isInUse(state, groupId, image, topic)) return [];
-    return topicByName(image, topic)!.partitions.map((_, partition) => ({ topic, partition }));
+    if (!isClosed(image, topic)) return [];
+    const known = topicByName(image, topic)!;
+    if (!isBeingImported(known) && isInUse(state, groupId, image, topic)) return [];
+    return known.partitions.map((_, partition) => ({ topic, partition }));
   });
 }
 

@@ -205,7 +205,7 @@ export class GroupOffsets {
     return [...found.values()];
   }
 
-  /** The partitions of `topics` that were closed in `image`, unless a member subscribes to them. */
+  /** The partitions of `topics` that were closed in `image`, and whose offsets may still change. */
   listUnsettled(groupId: string, image: MetadataImage, topics: readonly string[]): StableOffset[] {
     return unsettledPartitions(this.#runtime.latest, groupId, image, topics).map((partition) => ({
       partition,

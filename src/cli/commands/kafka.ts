@@ -60,7 +60,8 @@ export function addKafka(program: Command, context: CommandContext): void {
       addText,
     )
     .addOption(rateOption())
-    .option('--force', 'begin although the disks seem too small')
+    .option('--force', 'go on although the disks seem too small, or Kafka may hide groups')
+    .option('--keep-access-mode', 'copy from a Kafka with ACLs although Varve enforces none')
     .addHelpText('after', IMPORT_HELP);
   addAdminOptions(copy).action(async (topics, options) =>
     (await load()).importTopics(topics, options, context),

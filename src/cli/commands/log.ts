@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { nodeId } from '../../model/ids.ts';
 import { addNoun } from '../arguments/declare.ts';
 import { wholeNumber } from '../arguments/option-values.ts';
@@ -11,8 +11,8 @@ const ADOPT_HELP = `
 Stop the Kafka. Make the topic here with as many partitions and its retention (varve topic
 create), and stop the node. Copy each partition (cp -r KAFKA-LOG-DIR/TOPIC-0 DIR/), then run
 this, and start the node. Topics that Kafka has compacted, and logs with a
-transaction that is still open, cannot be adopted. Records that were deleted
-(kafka-delete-records) and share a segment with later ones are there again; a warning names them.`;
+transaction that is still open, cannot be adopted. If records that were deleted
+(kafka-delete-records) share a segment with later ones, it names them, and needs --deleted.`;
 
 export function addLog(program: Command, context: CommandContext): void {
   const noun = addNoun(
@@ -46,6 +46,12 @@ export function addLog(program: Command, context: CommandContext): void {
     .description("make partitions of a Kafka this node's, after their folders were copied in")
     .argument('<DIR>', 'data directory of a node that is stopped')
     .option('--node-id <N>', 'number of the node (default: 1)', wholeNumber(0))
+    .addOption(
+      new Option('--deleted <WHAT>', 'what becomes of records that seem deleted in Kafka').choices([
+        'drop',
+        'keep',
+      ] as const),
+    )
     .option('--json', 'print JSON')
     .addHelpText('after', ADOPT_HELP)
     .action(async (path, options) => {
@@ -54,7 +60,11 @@ export function addLog(program: Command, context: CommandContext): void {
       const { commandLogger } = await import('../output/command-logger.ts');
       const logger = commandLogger(context, 'warn', options.json);
       const node = nodeId(options.nodeId ?? 1);
-      const adopted = await adoptLogs({ dataDir: resolve(path), nodeId: node }, env, logger);
+      const adopted = await adoptLogs(
+        { dataDir: resolve(path), nodeId: node, deleted: options.deleted },
+        env,
+        logger,
+      );
       for (const { partition, logStartOffset, logEndOffset } of adopted) {
         const count = formatCount(logEndOffset - logStartOffset);
         if (options.json) await output.writeJson({ partition, logStartOffset, logEndOffset });

@@ -37,6 +37,10 @@ export async function readRights(kafka: Kafka): Promise<Rights | undefined> {
   };
 }
 
+/** Whether Kafka has ACLs, or has refused to list them. */
+export const isProtected = (rights: Rights | undefined): boolean =>
+  rights === undefined || rights.grants.length + rights.leftOut.length > 0;
+
 const canMove = (acl: Acl): boolean =>
   acl.principal.startsWith('User:') &&
   (acl.operation === 'All'

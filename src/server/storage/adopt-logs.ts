@@ -7,6 +7,7 @@ import type { Checkpoints } from '../../log/format/checkpoints.ts';
 import {
   formatTopicId,
   IDENTITY_FILE,
+  offsetsOf,
   parseFolder,
   parseTopicId,
   TOPIC_ID_FILE,
@@ -20,6 +21,7 @@ import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import {
   NO_PRODUCER_ID,
   type NodeId,
+  offset,
   partitionName,
   producerId,
   type TopicId,
@@ -35,6 +37,8 @@ export interface AdoptOptions {
   /** The data directory of a stopped node. */
   readonly dataDir: string;
   readonly nodeId: NodeId;
+  /** What becomes of records that seem to have been deleted in Kafka. Undefined refuses them. */
+  readonly deleted?: 'drop' | 'keep' | undefined;
 }
 
 /** The content of an adopted partition. */
@@ -55,11 +59,11 @@ const IO_THREADS = 4;
  *
  * @returns the adopted logs; none if no folder was copied in
  * @throws Error if the folder is not a data directory or is in use, or if a copy is damaged,
- *   belongs to no topic or replaces a log with records. No log is changed then. If recovery finds
+ *   belongs to no topic, replaces a log with records, or needs `deleted`. No log is changed then. If recovery finds
  *   other damage, the sound logs are adopted, and the error names them
  */
 export async function adoptLogs(
-  { dataDir: path, nodeId }: AdoptOptions,
+  { dataDir: path, nodeId, deleted }: AdoptOptions,
   env: Env,
   logger: Logger,
 ): Promise<AdoptedLog[]> {
@@ -79,11 +83,22 @@ export async function adoptLogs(
     await data.leadAlone(controller.replica);
     await controller.raiseOldData();
     const folders = await foreignFolders(path, controller.image, env);
+    if (deleted === undefined) await checkNoneDeleted(path, folders, env);
     await takeFolders(path, folders, env);
-    const adopted = new Map(folders.map(({ name, statedStart }) => [name, statedStart]));
+    const adopted = new Set(folders.map(({ name }) => name));
+    const starts = await statedStarts(
+      path,
+      deleted === 'drop' ? await env.files.list(path) : [],
+      env,
+    );
     const opened = await openLogs(data, controller, fail);
     const logs = opened.filter(({ corruption }) => corruption === null);
     const older = logs.filter((log) => adopted.has(nameOf(log)) || isAhead(log, controller.image));
+    // First, so that a repeat after a crash still finds these logs ahead of the metadata.
+    for (const log of older) {
+      const start = Math.min(starts.get(nameOf(log)) ?? 0, log.logEndOffset);
+      if (start > log.logStartOffset) await log.advanceLogStart(offset(start));
+    }
     await controller.adoptLogs({
       epochs: older.map(({ topicId, topicPartition, leaderEpochs }) => ({
         topicId,
@@ -95,7 +110,6 @@ export async function adoptLogs(
         .reduce((largest, id) => producerId(Math.max(largest, id)), NO_PRODUCER_ID),
     });
     if (failure !== undefined) throw failure;
-    for (const log of older) warnOfDeleted(log, adopted.get(nameOf(log)) ?? 0, logger);
     const damaged = opened.find(({ corruption }) => corruption !== null);
     if (damaged !== undefined)
       throw new Error(
@@ -113,13 +127,39 @@ export async function adoptLogs(
 
 const nameOf = ({ topicPartition }: Log): string => partitionName(topicPartition);
 
-/** It deletes nothing itself, as the file that states the start has no checksum. */
-function warnOfDeleted(log: Log, beforeOffset: number, logger: Logger): void {
-  if (beforeOffset <= log.logStartOffset) return;
-  const place = JSON.stringify({ ...log.topicPartition, beforeOffset });
-  logger.warn(
-    {},
-    `${nameOf(log)}: the records before offset ${beforeOffset} seem to have been deleted in Kafka, and can be read again here; if that is Kafka's earliest offset, call admin.deleteRecords([${place}])`,
+/** Where Kafka's readers began, by the names of the folders in which earlier records are left. */
+async function statedStarts(
+  path: string,
+  names: readonly string[],
+  { files }: Env,
+): Promise<Map<string, number>> {
+  const starts = new Map<string, number>();
+  for (const name of names.filter((each) => parseFolder(each)?.kind === 'partition')) {
+    const start = await statedLogStart(`${path}/${name}`, files);
+    const [first = start] = offsetsOf(await files.list(`${path}/${name}`), '.log');
+    if (start > first) starts.set(name, start);
+  }
+  return starts;
+}
+
+/** Only the operator can decide, as the file that states the start has no checksum. */
+async function checkNoneDeleted(
+  path: string,
+  folders: readonly ForeignFolder[],
+  env: Env,
+): Promise<void> {
+  const starts = await statedStarts(
+    path,
+    folders.map(({ name }) => name),
+    env,
+  );
+  if (starts.size === 0) return;
+  const ranges = Array.from(
+    starts,
+    ([name, start]) => `${name}: the records before offset ${start}`,
+  );
+  throw new Error(
+    `nothing was adopted: ${ranges.join('; ')} seem to have been deleted in Kafka. If Kafka's earliest offsets agree, give --deleted drop; --deleted keep lets clients read them again`,
   );
 }
 
@@ -127,7 +167,6 @@ function warnOfDeleted(log: Log, beforeOffset: number, logger: Logger): void {
 interface ForeignFolder {
   readonly name: string;
   readonly topicId: TopicId;
-  readonly statedStart: number;
 }
 
 /** Finds the folders that were copied in, and writes nothing. */
@@ -161,7 +200,7 @@ async function foreignFolders(
     }
     const takesAborts = known.partitions[partition].transactionsFrom === undefined;
     await checkCopiedFolder(`${path}/${name}`, files, takesAborts);
-    found.push({ name, topicId, statedStart: await statedLogStart(`${path}/${name}`, files) });
+    found.push({ name, topicId });
   }
   return found;
 }

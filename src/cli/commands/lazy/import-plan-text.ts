@@ -37,7 +37,10 @@ export function importPlanText(plan: Plan): string {
   );
   return [
     table,
-    section('groups that move; Kafka hides those that this user may not describe', moving),
+    section(
+      `groups that move${rights ? '' : '; Kafka hides those that this user may not describe'}`,
+      moving,
+    ),
     section('does not move', staying),
     `disks: ${disksText(disks)}\n`,
   ].join('\n');

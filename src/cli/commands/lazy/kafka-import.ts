@@ -6,7 +6,7 @@ import { abandon, findStrays } from '../../../kafka-import/afterwards.ts';
 import type { ImportDeps } from '../../../kafka-import/copier.ts';
 import { Import, type Imported, type ImportState } from '../../../kafka-import/import.ts';
 import { chooseTopics, makePlan, type Plan } from '../../../kafka-import/plan/plan.ts';
-import { readRights } from '../../../kafka-import/plan/rights.ts';
+import { isProtected, readRights } from '../../../kafka-import/plan/rights.ts';
 import { readProperties } from '../../../kafka-import/properties/read-properties.ts';
 import { Kafka } from '../../../kafka-import/source/kafka.ts';
 import { partitionName } from '../../../model/ids.ts';
@@ -37,6 +37,7 @@ export interface Options extends SourceOptions, AdminOptions {
   readonly skipGroup?: readonly string[];
   readonly rate?: number;
   readonly force?: boolean;
+  readonly keepAccessMode?: boolean;
 }
 
 const QUESTION =
@@ -103,12 +104,7 @@ async function move(
   if (!options.json) await context.output.write(importPlanText(plan));
   if (options.dryRun)
     return { json: { plan }, text: 'this was a dry run, and nothing is changed\n' };
-  const { disks } = plan;
-  if (disks && disks.neededBytes > disks.roomBytes && !options.force)
-    throw new CommandError(
-      ExitCode.refused,
-      `the disks are ${disksText(disks)}; add nodes, or give --force`,
-    );
+  await checkPlan(cluster, plan, options);
   const running = await Import.begin(deps, plan, wanted, (text) => say(context, text));
   const show = (): Progress =>
     new Progress(context.env, context.errors, () => stateText(running.state), { isLogged: true });
@@ -133,6 +129,26 @@ async function move(
   } finally {
     progress.stop();
   }
+}
+
+async function checkPlan(
+  cluster: Cluster,
+  { disks, rights }: Plan,
+  options: Options,
+): Promise<void> {
+  const refused = (text: string) => new CommandError(ExitCode.refused, text);
+  if (disks && disks.neededBytes > disks.roomBytes && !options.force)
+    throw refused(`the disks are ${disksText(disks)}; add nodes, or give --force`);
+  if (rights === undefined && options.finish && !options.force)
+    throw refused(
+      'Kafka hides the groups that this user may not describe, and they would lose their offsets; grant it Describe on the cluster, or give --force if the plan has all groups',
+    );
+  if (options.keepAccessMode || !isProtected(rights)) return;
+  const { accessMode } = await cluster.retry(() => cluster.snapshot());
+  if (accessMode !== 'enforce')
+    throw refused(
+      `Kafka has ACLs, and this cluster has access.mode=${accessMode}, so anybody could read the copies; copy the ACLs and set access.mode=enforce, or give --keep-access-mode`,
+    );
 }
 
 /** The others stay open, so that the next run has only the new topics to verify. */

@@ -1,4 +1,4 @@
-import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
+import { deepStrictEqual, match, ok, strictEqual } from 'node:assert/strict';
 import { cpSync } from 'node:fs';
 import { Kafka } from '../../../../bench/peers/kafka.ts';
 import type { Child } from '../../../../bench/run/child.ts';
@@ -122,7 +122,12 @@ async function fillKafka(
 }
 
 /** What the help of `varve log adopt` tells an operator to do. */
-async function adopt(from: string, data: string, classPath: readonly string[]): Promise<string> {
+async function adopt(
+  from: string,
+  data: string,
+  classPath: readonly string[],
+  hasDeleted = false,
+): Promise<string> {
   const kafka = `127.0.0.1:${await freePort()}`;
   const maker = new BrokerProcess(data, '--kafka', kafka);
   await maker.start();
@@ -133,10 +138,12 @@ async function adopt(from: string, data: string, classPath: readonly string[]): 
     const name = `${TOPIC}-${partition}`;
     cpSync(`${from}/${name}`, `${data}/${name}`, { recursive: true });
   }
-  const { code, stdout, stderr } = await run(['log', 'adopt', data]);
+  if (hasDeleted) match((await run(['log', 'adopt', data])).stderr, /the records before offset 7 /);
+  const choice = hasDeleted ? ['--deleted', 'drop'] : [];
+  const { code, stdout, stderr } = await run(['log', 'adopt', data, ...choice]);
   strictEqual(code, 0, stderr);
   strictEqual(stdout.trim().split('\n').length, PARTITIONS, stdout);
-  return stderr;
+  return stdout;
 }
 
 async function withDeletedRecords({ classPath, workspace }: Prepared): Promise<void> {
@@ -147,10 +154,8 @@ async function withDeletedRecords({ classPath, workspace }: Prepared): Promise<v
   await new Content(java).produce('steady', 'zstd', randomRecords(100, PARTITIONS));
   await java.deleteRecords(TOPIC, 1, 7);
   await kafka.end('stop');
-  const warnings = await adopt(kafka.logs, `${workspace.makeFolder('varve')}/data`, classPath);
-  deepStrictEqual(warnings.match(/[\w-]+: the records before offset \d+/g), [
-    `${TOPIC}-1: the records before offset 7`,
-  ]);
+  const adopted = await adopt(kafka.logs, `${workspace.makeFolder('varve')}/data`, classPath, true);
+  match(adopted, new RegExp(`${TOPIC}-1: .* from offset 7 on`));
 }
 
 async function copied({ classPath, workspace }: Prepared, end: 'stop' | 'kill'): Promise<void> {
@@ -236,6 +241,6 @@ export const copySuite: Suite<Prepared> = {
   checks: {
     'of a Kafka that was stopped are read, and written on': (p) => copied(p, 'stop'),
     'of a Kafka that was killed are read, and written on': (p) => copied(p, 'kill'),
-    'with records that Kafka has deleted get a warning': withDeletedRecords,
+    'with records that Kafka has deleted need a choice': withDeletedRecords,
   },
 };

@@ -32,7 +32,7 @@ export function startSecuredKafka(workspace) {
   ]);
 }
 
-/** Gives both users the rights that the manual names, and no others. */
+/** Gives both users the least rights with which an import works. */
 export async function addUsers({ onKafka }): Promise<void> {
   await onKafka('addUser', { user: 'mover', password: PASSWORD });
   const acls = ['User:mover', 'User:CN=varve test client'].flatMap((user) => [
@@ -60,7 +60,8 @@ function fileOf({ workspace }, name: string, text = ''): string {
 
 const argsOf = (world, topic: string, properties: readonly string[]) => [
   ...[topic, '--from', fileOf(world, 'client.properties', properties.join('\n'))],
-  ...world.to,
+  // Varve enforces no rights here, and these users may not describe Kafka's cluster.
+  ...['--keep-access-mode', '--force', ...world.to],
 ];
 
 /** Moves a new topic and its group. `meanwhile` runs while the command waits for the operator. */
@@ -88,9 +89,7 @@ function unsignedToken(expiresMs: number): string {
 }
 
 export const securedChecks = {
-  'SCRAM over TLS with a PKCS#12 truststore, and only the rights that the manual names': async (
-    world,
-  ) => {
+  'SCRAM over TLS with a PKCS#12 truststore, and no right on the cluster': async (world) => {
     const store = join(world.workspace.makeFolder('store'), 'truststore.p12');
     await execute('keytool', [
       ...['-importcert', '-noprompt', '-file', CERTIFICATES.ca],

@@ -10,12 +10,11 @@ import { checkCopiedFolder } from '../../../../src/server/storage/copied-folder.
 import { silentLogger } from '../../../../src/telemetry/logger.ts';
 import { startBroker, type TestBroker } from '../../../../src/testing/main.ts';
 import { TemporaryFolder } from '../../../support/processes.ts';
-import { recordingLogger } from '../../../support/recording-logger.ts';
 
 const SEGMENT = '00000000000000000000.log';
 
-const adopt = (dataDir: string, logger = silentLogger) =>
-  adoptLogs({ dataDir, nodeId: nodeId(1) }, nodeEnv(), logger);
+const adopt = (dataDir: string, deleted?: 'drop' | 'keep') =>
+  adoptLogs({ dataDir, nodeId: nodeId(1), deleted }, nodeEnv(), silentLogger);
 
 /** Sends one record with a producer of its own; returns its offset. */
 async function send(broker: TestBroker, value: string): Promise<number> {
@@ -150,25 +149,17 @@ test('damage in another log is reported together with what was adopted', async (
 });
 
 test.each([
-  [0, []],
-  [
-    2,
-    [
-      expect.stringMatching(
-        /^t-0: the records before offset 2 seem to have been deleted .*"beforeOffset":2/,
-      ),
-    ],
-  ],
-])('a log that began at offset %i for its readers', async (start, warnings) => {
+  ['drop', ['c']],
+  ['keep', ['a', 'b', 'c']],
+] as const)('records that seem deleted in Kafka need a choice: %s', async (deleted, values) => {
   using folder = new TemporaryFolder();
   const { foreign, own } = await twoClusters(folder);
   await cp(`${foreign}/t-0`, `${own}/t-0`, { recursive: true });
-  await writeFile(`${own}/t-0/leader-epoch-checkpoint`, `0\n1\n4 ${start}\n`);
-  const lines = [];
-  await adopt(own, recordingLogger(lines));
-  expect(lines.filter(({ level }) => level === 'warn').map(({ message }) => message)).toEqual(
-    warnings,
-  );
+  await writeFile(`${own}/t-0/leader-epoch-checkpoint`, '0\n1\n4 2\n');
+  await expect(adopt(own)).rejects.toThrow(/t-0: the records before offset 2 .*--deleted drop/);
+  await adopt(own, deleted);
+  await using broker = await startBroker({ dataDir: own });
+  expect(await read(broker)).toEqual(values);
 });
 
 test('a folder without a topic is refused, before anything is written', async () => {

@@ -53,7 +53,10 @@ export const alterUserScramCredentials: Api = api(
       removedMechanisms: (removed.get(name) ?? []).map(({ mechanism }) => nameOf(mechanism)),
       removeAll: false,
     }));
-    const results = await itemErrors(changes, broker.alterUsers({ changes, force: true }));
+    const results = await itemErrors(
+      changes,
+      broker.alterUsers({ changes, force: true }, 'as by Kafka'),
+    );
     return {
       throttleTimeMs: 0,
       results: results.map((result, at) => ({ ...result, user: changes[at]!.name })),

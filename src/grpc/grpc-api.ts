@@ -3,6 +3,7 @@ import type { Clock, Timers } from '../env/ports.ts';
 import { TimeSlices } from '../env/time-slices.ts';
 import type { Caller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
+import { isEndOfRehearsal } from '../model/rehearsal.ts';
 import { checkAdmitted } from '../rpc/admit.ts';
 import { keyMethods } from '../rpc/api/key-service.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
@@ -194,7 +195,7 @@ export class GrpcApi {
     try {
       return await this.handlers.respond(method, bytes, context, handler);
     } catch (error) {
-      if (error instanceof ApiError || error instanceof RpcError) {
+      if ((error instanceof ApiError || error instanceof RpcError) && !isEndOfRehearsal(error)) {
         const refused = error instanceof ApiError ? error.error : errorOfRpcStatus(error.status);
         this.#refusals.note(
           method.path,

@@ -1,16 +1,23 @@
 import { sizeText, spanText } from '../model/quantities.ts';
 import { byteUnits, parseQuantity, timeUnits } from '../model/units.ts';
 
+/** The end of a name tells the unit of a plain number. */
+const KINDS = [
+  [/(\.m|M)s$/, timeUnits, spanText],
+  [/(\.b|B)ytes$|\.buffer\.size$/, byteUnits, sizeText],
+  [
+    /(\.throttled\.rate|\.bytes\.per\.second|ByteRate)$/,
+    byteUnits,
+    (bytes: number) => `${sizeText(bytes)} a second`,
+  ],
+] as const;
+
 /**
- * The value of a setting for a plan or a preview. A duration or a size is followed by its meaning,
- * so that a missing unit can be seen. The end of a name tells the unit of a plain number.
+ * The value of a setting for a plan or a preview. A duration, a size or a rate of bytes is followed
+ * by its meaning, so that a missing unit can be seen.
  */
 export function withUnit(name: string, value: string): string {
-  const [units, textOf] = /(\.m|M)s$/.test(name)
-    ? [timeUnits, spanText]
-    : /(\.b|B)ytes$/.test(name)
-      ? [byteUnits, sizeText]
-      : [];
+  const [, units, textOf] = KINDS.find(([end]) => end.test(name)) ?? [];
   const amount = units && parseQuantity(value, units);
   return amount === undefined || amount <= 0 ? value : `${value} (${textOf!(amount)})`;
 }

@@ -16,10 +16,12 @@ import { lossOfHold } from '../../model/confirmation.ts';
 import { ApiError } from '../../model/errors.ts';
 import { aclsOf, type Grant } from '../../model/grants.ts';
 import { counted } from '../../model/quantities.ts';
+import { withUnit } from '../../operations/setting-text.ts';
 import type { AccessChange, Preview } from '../api.ts';
 import { aclName, list, oneOf, text, user } from '../inputs.ts';
 import { Refusal } from '../refusal.ts';
 import { type Change, change, warningsOf } from './change.ts';
+import { unknownNames } from './unknown-names.ts';
 
 const password = text(1, 1024);
 const names = v.optional(list(aclName, 20));
@@ -79,17 +81,19 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
     };
   }),
 
-  grant: change(grant, async (wanted, { admin }) => {
+  grant: change(grant, async (wanted, { admin, polling }) => {
     const acls = aclsIn(wanted);
     if ((await admin.describeCaller()).mode === 'off') throw new Refusal(409, ACLS_ARE_OFF.detail);
     const missed = acls.map(whyDeniesNothing).find((why) => why !== undefined);
     if (missed !== undefined) throw new Refusal(400, missed);
     const count = counted(acls.length, 'ACL');
     const whom = wanted.user === '*' ? 'everybody' : principalOf(wanted.user);
+    const holds = await endedHolds(admin, { createdAcls: acls });
     return {
       summary: `Creates ${count} for ${whom}.${wanted.deny ? ' A denial wins over every grant.' : ''}`,
       table: tableOf(acls),
-      ...(await endedHolds(admin, { createdAcls: acls })),
+      ...holds,
+      warnings: [...(await unknownNames(polling, acls)), ...(holds.warnings ?? [])],
       apply: () => admin.grant(wanted, { force: true }).then(() => `Created ${count}.`),
     };
   }),
@@ -146,8 +150,8 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
           ['Rate', 'Now', 'After'],
           ...changed.map((key) => [
             RATES[key],
-            `${now?.[key] ?? 'none'}`,
-            `${rates[key] ?? 'none'}`,
+            withUnit(key, `${now?.[key] ?? 'none'}`),
+            withUnit(key, `${rates[key] ?? 'none'}`),
           ]),
         ],
         async apply() {

@@ -8,6 +8,7 @@ import {
   MOVE_RATE_KEY,
   moveRows,
 } from '../../operations/rebalance-text.ts';
+import { withUnit } from '../../operations/setting-text.ts';
 import { validated } from '../../operations/validation.ts';
 import type { RebalanceChange } from '../api.ts';
 import { text } from '../inputs.ts';
@@ -30,7 +31,9 @@ export const rebalanceChanges: Readonly<Record<RebalanceChange, Change>> = {
     );
     const { warnings = [], ...typed } = warningsOf(losses, 'move');
     const limiting =
-      rate === undefined ? '' : ` Sets ${MOVE_RATE_KEY} to ${rate}, also for later moves.`;
+      rate === undefined
+        ? ''
+        : ` Sets ${MOVE_RATE_KEY} to ${withUnit(MOVE_RATE_KEY, rate)}, also for later moves.`;
     const cut = moves.length > MOVES_SHOWN ? ` The list has the largest ${MOVES_SHOWN}.` : '';
     return {
       summary: `Changes ${counted(moves.length, 'partition')} and copies ${sizeText(copiedBytesOf(plan))}, while clients go on.${limiting}${cut}`,

@@ -1,5 +1,10 @@
 import { expect, test } from 'vitest';
 import type { ChangeName } from '../../../../src/console/api.ts';
+import { emptyImage, replay } from '../../../../src/metadata/image.ts';
+import {
+  openRehearsal,
+  type ServingNode,
+} from '../../../../src/server/listeners/console-client.ts';
 import { consoleWorld } from '../console-world.ts';
 
 /** Three nodes, so that most calls go to a controller, coordinator or leader on another one. */
@@ -15,6 +20,11 @@ async function world() {
     await admin.createEventStore('store', { configs: { 'allowed.writes': 'appends' } });
     await admin.resetGroupOffsets('g', [{ topic: 't', to: 'earliest' }]);
     await admin.createUser('ann', 'nna');
+    await admin.alterBrokerConfigs({ set: { 'access.mode': 'audit' } });
+    await admin.createQueue('q', { topics: ['t'] });
+    await context.session.client
+      .producer()
+      .schedule({ topic: 't', id: 's', value: '', delayMs: 1e9 });
     return (await admin.listDeletedTopics())[0]!.topicId;
   };
   await send(3);
@@ -52,10 +62,12 @@ test('a preview changes nothing', async () => {
   const state = async () => {
     await pass(1_000);
     const { leaderId, members } = await cluster.run(admin.describeQuorum());
-    const { topics, access } = cluster.node(1).server!.image;
+    const { topics, access, queues } = cluster.node(1).server!.image;
     return {
-      ...{ leaderId, topics, access, roles: members.map(({ role }) => role) },
+      ...{ leaderId, topics, access, queues, roles: members.map(({ role }) => role) },
       group: await cluster.run(admin.describeGroup('g')),
+      jobs: await cluster.run(admin.listJobs('q')),
+      schedules: await call('schedules', { topic: 't' }),
       records: (await call('topic', { topic: 't' })).records,
     };
   };
@@ -70,6 +82,12 @@ test('a preview changes nothing', async () => {
     ['resetOffsets', { group: 'g', to: 'latest' }],
     ['deleteOffsets', { group: 'g', topic: 't' }],
     ['deleteGroup', { group: 'g' }],
+    ['cancelSchedule', { topic: 't', id: 's' }],
+    ['pauseQueue', { queue: 'q' }],
+    ['dropJob', { queue: 'q', id: 't/0/0' }],
+    ['dropJob', { queue: 'q', id: 't/1/0' }],
+    ['reassign', { topic: 't', partition: 0, replicaIds: [1] }],
+    ['grant', { user: 'ann', admin: true }],
     ['removeVoter', { nodeId: 2 }],
     ['removeVoter', { nodeId: 3 }],
     ['transferLeadership', { nodeId: 1 }],
@@ -82,4 +100,14 @@ test('a preview changes nothing', async () => {
     await preview(change, input);
     expect(await state(), change).toEqual(before);
   }
+});
+
+test('nothing is rehearsed at a level whose nodes might make the change', async () => {
+  const image = replay(
+    emptyImage,
+    { type: 'feature-level', name: 'metadata.version', level: 8 },
+    1,
+  );
+  const node = { broker: { services: { metadata: { image } } } } as ServingNode;
+  expect(await openRehearsal(node, { principal: 'User:ann', host: '::1' })).toBeUndefined();
 });

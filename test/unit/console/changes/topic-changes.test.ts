@@ -24,6 +24,15 @@ test('says how much a deletion takes', async () => {
   );
 });
 
+test('says what an internal topic holds', async () => {
+  const { make, preview } = await consoleWorld();
+  await make('resetOffsets', { group: 'g', topic: 't', to: 'earliest' });
+  expect(await preview('deleteTopic', { topic: '__consumer_offsets' })).toMatchObject({
+    summary: expect.stringContaining('This cannot be undone'),
+    warnings: expect.arrayContaining([expect.stringContaining('offsets of all consumer groups')]),
+  });
+});
+
 test('does not delete a topic that was made anew after the preview', async () => {
   const { call, make, preview } = await consoleWorld();
   const { token } = await preview('deleteTopic', { topic: 't' });

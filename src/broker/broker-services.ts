@@ -109,6 +109,8 @@ export interface BrokerDeps extends Pick<TierDeps, 'tierConfig' | 'remoteStore'>
   readonly failedHandshakes?: () => ReadonlyMap<NodeId, string>;
   /** What is wrong with this node's settings, in view of the cluster's. */
   readonly settingProblems?: () => Iterable<Problem>;
+  /** Empty if the console is off. */
+  readonly consoleUrl?: () => string;
   /** What automatic repair does or cannot do. Empty unless this node is the active controller. */
   repairFindings(): Promise<readonly Finding[]>;
   /** All settings of the node, for clients that ask for them. */

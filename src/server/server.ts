@@ -349,6 +349,7 @@ export class Server {
         metadata: replica,
         events: metadata.events,
         failedHandshakes: () => this.#peers?.failedHandshakes ?? new Map(),
+        consoleUrl: () => this.consoleUrl,
         settingProblems: () => [
           ...this.#clusterSettings.problems(replica.image),
           ...access.problems(replica.image, this.#config.nodeId),

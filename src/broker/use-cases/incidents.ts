@@ -55,7 +55,7 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
   },
   describeBroker: {
     needs: () => [onCluster('Describe')],
-    async run({ nodeId, logs, partitionMeters, access, caller }, { withReplicas }) {
+    async run({ nodeId, logs, partitionMeters, access, caller, consoleUrl }, { withReplicas }) {
       const {
         path,
         totalBytes: diskBytes,
@@ -68,6 +68,7 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
         diskBytes,
         freeBytes,
         ...partitionMeters.totals,
+        consoleUrl: consoleUrl?.() || undefined,
         replicaBytes: partitions.reduce((sum, { sizeInBytes }) => sum + sizeInBytes, 0),
         replicas: (withReplicas ? partitions : [])
           .filter(({ topic }) => access.shows(caller, onTopic('Describe', topic)))

@@ -139,6 +139,8 @@ export interface DescribeBrokerResponse {
   readonly fetchedBytes: number;
   /** The broker's replicas of the topics that the caller may describe. */
   readonly replicas: readonly ReplicaSize[];
+  /** The URL at which its console listens. Absent if that is off. */
+  readonly consoleUrl?: string | undefined;
 }
 
 /** The change of a leader or of a setting. */

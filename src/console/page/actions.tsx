@@ -2,7 +2,7 @@ import { type Context, createContext, type VNode } from 'preact';
 import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Cells, Output, Preview } from '../api.ts';
 import { Dialog, Notice, valuesOf, Warnings } from './components.tsx';
-import { call, refreshViews } from './data.tsx';
+import { call, refreshViews, Unanswered } from './data.tsx';
 import { count } from './format.ts';
 import type { Action } from './forms.tsx';
 import type { Params } from './route.ts';
@@ -92,16 +92,21 @@ export const menuColumn = <Row,>(
 
 interface ChangeProps {
   readonly action: Action;
+  /**
+   * The previews whose confirmation got no response, by their change and input. The same input gets
+   * that preview again, as a new one could make the change twice.
+   */
+  readonly inDoubt: Map<string, Output<'preview'>>;
   onClose(): void;
   /** Tells the outcome outside the dialog. */
   tell(text: string): void;
 }
 
 /** Every change takes the same steps: its form, the node's preview, the confirmation. */
-export function ChangeDialog({ action, onClose, tell }: ChangeProps): VNode {
+export function ChangeDialog({ action, inDoubt, onClose, tell }: ChangeProps): VNode {
   const form = useRef<HTMLFormElement>(null);
   const [values, setValues] = useState<Params>({});
-  const [preview, setPreview] = useState<Output<'preview'>>();
+  const [preview, setPreview] = useState<Output<'preview'> & { key: string }>();
   const [isBusy, setBusy] = useState(false);
   const [error, setError] = useState('');
 
@@ -111,11 +116,15 @@ export function ChangeDialog({ action, onClose, tell }: ChangeProps): VNode {
     setError('');
     try {
       if (preview === undefined) {
-        setPreview(await call('preview', { change: action.change, input: action.input(entered) }));
+        const asked = { change: action.change, input: action.input(entered) };
+        const key = JSON.stringify(asked);
+        setPreview({ ...(inDoubt.get(key) ?? (await call('preview', asked))), key });
         setValues(entered);
         return;
       }
+      inDoubt.set(preview.key, preview);
       tell((await call('confirm', { token: preview.token })).done);
+      inDoubt.delete(preview.key);
       // The operator may have closed the dialog meanwhile, and gone elsewhere.
       if (form.current !== null) {
         onClose();
@@ -124,8 +133,12 @@ export function ChangeDialog({ action, onClose, tell }: ChangeProps): VNode {
       refreshViews();
     } catch (failure) {
       const { message } = failure as Error;
-      if (form.current === null) tell(`${action.label} failed: ${message}`);
+      const isOpen = preview !== undefined && failure instanceof Unanswered;
+      if (form.current === null)
+        tell(`${action.label} ${isOpen ? 'may or may not be done' : 'failed'}: ${message}`);
       setError(message);
+      if (isOpen) return;
+      if (preview !== undefined) inDoubt.delete(preview.key);
       setPreview(undefined);
     } finally {
       setBusy(false);
@@ -158,6 +171,12 @@ export function ChangeDialog({ action, onClose, tell }: ChangeProps): VNode {
         </fieldset>
         {preview && <Effects {...preview} />}
         {error && <Notice tone="bad">{error}</Notice>}
+        {preview && !isBusy && inDoubt.has(preview.key) && (
+          <Notice tone="warn">
+            You have confirmed this, and it is not known whether it was done. Confirm again to find
+            out: it will not be done twice.
+          </Notice>
+        )}
         <footer>
           <button
             type="button"

@@ -3,6 +3,7 @@ import type { QuorumDescription, QuorumMember } from '../../client/api/admin-quo
 import { counted } from '../../model/quantities.ts';
 import type { BrokerRow, PartitionState } from '../api.ts';
 import { ActionMenu, menuColumn } from './actions.tsx';
+import { Backlogs, failingOf } from './backlogs.tsx';
 import { BrokerBadge, brokerActions, isUp } from './broker.tsx';
 import { Chart } from './chart.tsx';
 import { partitionColumns, partitionMenu, topicColumn, usageStats } from './columns.tsx';
@@ -28,9 +29,17 @@ export function ClusterPage(): VNode {
   const health = useCall('health', {});
   const quorum = useCall('quorum', {});
   const oldest = useCall('transactions', {}).data?.oldest;
+  const failing = failingOf(useCall('queues', {}).data ?? []);
+  const groups = useCall('groups', {}).data?.groups ?? [];
   return (
     <>
-      <Title text="Cluster" badge={health.data && !health.error && <Verdict {...health.data} />}>
+      <Title
+        text="Cluster"
+        badge={
+          health.data &&
+          !health.error && <Verdict {...health.data} failingQueues={failing.length} />
+        }
+      >
         <code class="note wide">{loaded.data?.clusterId}</code>
         <ActionMenu of="the cluster" actions={clusterActions} />
       </Title>
@@ -62,6 +71,7 @@ export function ClusterPage(): VNode {
                 ...(oldest && { 'Oldest transaction': age(oldest.ageMs) }),
               }}
             />
+            <Backlogs failing={failing} groups={groups} />
             <Chart title="Incoming messages" series={cluster.rates} format={rate} />
             <Card title="Brokers" note={`Metadata version ${cluster.metadataVersion ?? UNKNOWN}`}>
               <Table rows={cluster.brokers} columns={brokerColumns} id={(row) => row.nodeId} />

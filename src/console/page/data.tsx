@@ -4,6 +4,10 @@ import type { Api, Input, Output } from '../api.ts';
 import { Notice } from './components.tsx';
 
 const REFRESH_MS = 3_000;
+/** A node that hangs closes no connection. One that runs answers within 25 s. */
+const ANSWER_MS = 35_000;
+/** With these the node, or a proxy before it, says nothing of the outcome. */
+const NO_OUTCOME = [429, 502, 503, 504];
 const CHANGE_EVENT = 'varve-change';
 /** Views load again at once after a change, and when their tab comes back. */
 const WAKING_EVENTS = [CHANGE_EVENT, 'visibilitychange'];
@@ -19,22 +23,27 @@ export function onChange(listener: () => void): () => void {
 /** A login or a right is missing. */
 class Denial extends Error {}
 
+/** The node may or may not have carried out the call. */
+export class Unanswered extends Error {}
+
 export async function call<Name extends keyof Api>(
   name: Name,
   input: Input<Name>,
-  signal: AbortSignal | null = null,
+  signal?: AbortSignal,
 ): Promise<Output<Name>> {
+  const late = AbortSignal.timeout(ANSWER_MS);
   const response = await fetch(`console/api/${name}`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify(input),
-    signal,
+    signal: signal ? AbortSignal.any([signal, late]) : late,
   }).catch(() => {
-    throw new Error('The node does not answer.');
+    throw new Unanswered('The node does not answer.');
   });
   const result = await response.json().catch(() => undefined);
   if (response.ok && result !== undefined) return result;
   const message = result?.error ?? `The answer cannot be read (HTTP ${response.status}).`;
+  if (result === undefined || NO_OUTCOME.includes(response.status)) throw new Unanswered(message);
   throw response.status === 401 || response.status === 403
     ? new Denial(message)
     : new Error(message);

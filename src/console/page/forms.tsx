@@ -47,10 +47,11 @@ export const Field = ({ label, name, type = 'text', initial = '', blank }: Field
   </label>
 );
 
-const Lines = ({ label, name, blank }: FieldProps): VNode => (
+/** One that is off keeps its text, but gives no value. */
+const Lines = ({ label, name, blank, isOff = false }: FieldProps & { isOff?: boolean }): VNode => (
   <label>
     {label}
-    <textarea name={name} rows={3} placeholder={blank} spellcheck={false} />
+    <textarea name={name} rows={3} placeholder={blank} disabled={isOff} spellcheck={false} />
   </label>
 );
 
@@ -163,7 +164,7 @@ export const produce = (topic: string): Action => ({
   form: ({ tombstone }) => (
     <>
       <Field label="Key" name="key" blank="None" />
-      {tombstone === undefined && <Lines label="Value" name="value" />}
+      <Lines label="Value" name="value" isOff={tombstone !== undefined} />
       <label class="check">
         <input type="checkbox" name="tombstone" /> Send a tombstone
       </label>

@@ -24,7 +24,7 @@ function State({ state }: { state: string }): VNode {
   return <Badge tone={state === 'Stable' ? 'good' : 'warn'}>{state}</Badge>;
 }
 
-const groupColumns: readonly Column<GroupRow>[] = [
+export const groupColumns: readonly Column<GroupRow>[] = [
   {
     name: 'Name',
     kind: 'name',

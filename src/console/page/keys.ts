@@ -15,10 +15,17 @@ export function handleKey(event: KeyboardEvent, jump: () => void): void {
   } else if (step !== undefined) {
     const stops = stopsAround(target);
     const at = stops.indexOf(target);
-    if (at < 0) return;
-    event.preventDefault();
-    stops[at + step]?.focus();
+    const next = at < 0 ? firstRowFrom(target) : stops[at + step];
+    if (at >= 0 || next) event.preventDefault();
+    next?.focus();
   }
+}
+
+/** Where the arrow keys begin, unless the focus is on something that uses them itself. */
+function firstRowFrom(target: HTMLElement): HTMLElement | null {
+  if (target.matches('input, textarea, select, dialog, dialog *')) return null;
+  const scope = target.closest('.card') ?? document.querySelector('main')!;
+  return scope.querySelector('tbody tr :is(a, button, input)');
 }
 
 /** What the arrow keys walk through: an open menu, or a search field and the rows below it. */

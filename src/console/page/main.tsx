@@ -1,13 +1,14 @@
 import { options, render, type VNode } from 'preact';
-import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { ContactView, InsideView, VisitorView } from '../api.ts';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { InsideView, Output, VisitorView } from '../api.ts';
 import { AccessPage } from './access.tsx';
 import { BeginAction, ChangeDialog } from './actions.tsx';
 import { BrokerPage } from './broker.tsx';
 import { ClusterPage } from './cluster.tsx';
-import { Badge, Notice, Title } from './components.tsx';
+import { Badge, Title } from './components.tsx';
+import { Contact, NodeAway } from './contact.tsx';
 import { Show, useCall } from './data.tsx';
-import { capital, visible } from './format.ts';
+import { visible } from './format.ts';
 import type { Action } from './forms.tsx';
 import { GroupPage, GroupsPage } from './groups.tsx';
 import { JumpDialog, SECTIONS } from './jump.tsx';
@@ -20,7 +21,6 @@ import { TopicPage, TopicsPage } from './topics.tsx';
 import { TransactionsPage } from './transactions.tsx';
 
 const TOAST_MS = 6_000;
-const HISTORIES_MAX = 3;
 const THEME_KEY = 'varve-theme';
 
 type Page = (props: { name: string; params: Params; mode: InsideView['mode'] }) => VNode;
@@ -59,6 +59,7 @@ function App({ failure }: { failure: string }): VNode {
     <Frame
       key={inside.principal}
       node={inside}
+      whyAway={loaded.error}
       ways={ways}
       onLogin={() => setAsked({ failure: '' })}
     />
@@ -67,10 +68,12 @@ function App({ failure }: { failure: string }): VNode {
 
 function Frame({
   node,
+  whyAway,
   ways,
   onLogin,
 }: {
   node: InsideView;
+  whyAway: string | undefined;
   ways: VisitorView['ways'];
   onLogin(): void;
 }): VNode {
@@ -80,6 +83,8 @@ function Frame({
   const main = useRef<HTMLElement>(null);
   const [action, setAction] = useState<Action>();
   const [isJumping, setJumping] = useState(false);
+  const [inDoubt] = useState(() => new Map<string, Output<'preview'>>());
+  const contact = useCall('contact', {});
   const [toast, setToast] = useState('');
   useLayoutEffect(() => {
     const listener = (event: KeyboardEvent): void => handleKey(event, () => setJumping(true));
@@ -91,7 +96,8 @@ function Frame({
     main.current!.focus();
     scrollTo(0, 0);
   }, [page, name]);
-  useEffect(() => {
+  // A deferred effect would let the timer of the last toast clear a new one.
+  useLayoutEffect(() => {
     const timer = setTimeout(() => setToast(''), TOAST_MS);
     return () => clearTimeout(timer);
   }, [toast]);
@@ -123,59 +129,27 @@ function Frame({
           onClick={switchTheme}
         />
       </header>
-      <main ref={main} tabIndex={-1}>
-        <Contact />
+      {whyAway !== undefined && (
+        <main>
+          <NodeAway nodeId={node.nodeId} reason={whyAway} consoles={contact.data?.consoles ?? []} />
+        </main>
+      )}
+      <main ref={main} tabIndex={-1} hidden={whyAway !== undefined}>
+        <Contact {...contact} />
         {/* A page begins anew when rights change, so that it drops the messages that it holds. */}
         <Page key={`${node.rights} ${name}`} name={name} params={params} mode={node.mode} />
       </main>
       {action && (
-        <ChangeDialog action={action} onClose={() => setAction(undefined)} tell={setToast} />
+        <ChangeDialog
+          action={action}
+          inDoubt={inDoubt}
+          onClose={() => setAction(undefined)}
+          tell={setToast}
+        />
       )}
       {isJumping && <JumpDialog onClose={() => setJumping(false)} />}
       <output class="toast">{toast}</output>
     </BeginAction.Provider>
-  );
-}
-
-/**
- * Stands above every page, as each would otherwise pass stale metadata or an empty store off as
- * true.
- */
-function Contact(): VNode | false {
-  const { data, error } = useCall('contact', {});
-  if (data === undefined || error !== undefined) return false;
-  const more = data.histories.length - HISTORIES_MAX;
-  return (
-    <>
-      <Staleness {...data} />
-      {data.histories.slice(-HISTORIES_MAX).map((text) => (
-        <Notice key={text} tone="bad">
-          {capital(text)}. <a href={href('topics')}>Show deleted topics</a>
-        </Notice>
-      ))}
-      {more > 0 && (
-        <Notice tone="bad">The same holds for {more} more of the deleted topics.</Notice>
-      )}
-    </>
-  );
-}
-
-function Staleness({ isStale, silence }: ContactView): VNode | false {
-  if (!isStale)
-    return (
-      silence !== '' && (
-        <Notice tone="warn">{capital(silence)}, but the controller knows of no failure.</Notice>
-      )
-    );
-  return (
-    <Notice tone="bad">
-      <b>No controller answers.</b> Topics, settings and leaders cannot change until a majority of
-      the voters runs.
-      <small>
-        This node shows the last metadata that it knows.
-        {silence !== '' && ` ${capital(silence)}, which counts as down here.`}
-      </small>
-    </Notice>
   );
 }
 

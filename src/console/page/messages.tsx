@@ -10,7 +10,7 @@ import { Excerpt, MessageDialog } from './message.tsx';
 import { href, type Params } from './route.ts';
 import { type Column, Table } from './table.tsx';
 
-const ROWS_MAX = 500;
+const LIVE_ROWS = 500;
 /** A search goes on by itself for this many pages, until it has found enough. */
 const SEARCH_PAGES = 15;
 const SEARCH_MATCHES = 50;
@@ -144,7 +144,7 @@ const continued = (before: Listing | undefined, page: MessagePage): Listing =>
         ...page,
         ends: before.ends,
         covered: before.covered + page.covered,
-        messages: [...before.messages, ...page.messages].slice(-ROWS_MAX),
+        messages: [...before.messages, ...page.messages],
       };
 
 function withArrivals(
@@ -156,10 +156,10 @@ function withArrivals(
     ...before,
     ends,
     warnings,
-    messages: all.slice(0, ROWS_MAX),
+    messages: all.slice(0, LIVE_ROWS),
     covered: before.covered + covered,
     skipped: before.skipped + remaining,
-    canContinue: before.canContinue && all.length <= ROWS_MAX,
+    canContinue: before.canContinue && all.length <= LIVE_ROWS,
   };
 }
 
@@ -212,12 +212,11 @@ function Results({
   useLayoutEffect(() => {
     let since = loaded.data?.ends;
     if (!isLive || since === undefined) return undefined;
-    // A read without `since` replaces the list. A full one may have dropped its newest rows.
-    if (loaded.data!.messages.length >= ROWS_MAX) since = undefined;
     return repeat(LIVE_MS, async (signal) => {
       const ends = (await read({ since }, signal))?.ends;
       if (ends === undefined) return;
-      // A partition that was missing brings old messages, which do not belong on top.
+      // A partition that was missing brings old messages, which do not belong on top. A read
+      // without `since` replaces the list.
       since = since && Object.keys(ends).length > Object.keys(since).length ? undefined : ends;
     });
   }, [isLive, loaded.data === undefined]);
@@ -234,13 +233,14 @@ function Results({
             {warnings.length > 0 && 'at least '}
             {count(covered + remaining + skipped)} messages.
             {skipped > 0 && ` The live tail skipped ${count(skipped)} to keep up.`}
+            {!canContinue && ` The live tail keeps only the newest ${LIVE_ROWS}.`}
             <ExportButton topic={query.topic} messages={messages} />
           </p>
           <Table
             rows={messages}
             columns={columnsOf(onOpen)}
             id={(row) => `${row.partition}/${row.offset}`}
-            pageSize={ROWS_MAX}
+            pageSize={messages.length}
             empty={remaining > 0 ? 'No match so far.' : 'No messages found.'}
           />
           {remaining > 0 && canContinue && !isLive && (

@@ -8,9 +8,16 @@ import { href } from './route.ts';
 /** Each queue can have problems of its own, and they must not bury the page. */
 const SHOWN_MAX = 20;
 
-export function Verdict({ isHealthy, isPartial, problems }: ClusterHealth): VNode {
+export function Verdict({
+  isHealthy,
+  isPartial,
+  problems,
+  failingQueues,
+}: ClusterHealth & { failingQueues: number }): VNode {
   if (!isHealthy) return <Badge tone="bad">{counted(problems.length, 'problem')}</Badge>;
   if (problems.length > 0) return <Badge tone="warn">{counted(problems.length, 'warning')}</Badge>;
+  if (failingQueues > 0)
+    return <Badge tone="warn">{counted(failingQueues, 'failing queue')}</Badge>;
   return <Badge tone="good">{isPartial ? 'Your topics are healthy' : 'Healthy'}</Badge>;
 }
 

@@ -35,7 +35,7 @@ const counts = (
   },
 });
 
-const queueColumns: readonly Column<QueueRow>[] = [
+export const queueColumns: readonly Column<QueueRow>[] = [
   {
     name: 'Name',
     kind: 'name',

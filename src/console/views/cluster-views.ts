@@ -22,6 +22,7 @@ import type {
 } from '../api.ts';
 import type { Session } from '../login/session.ts';
 import { isDenial, Refusal } from '../refusal.ts';
+import { consoleLink } from './console-link.ts';
 import { ALL_TOPICS } from './monitor.ts';
 import { type ObservedState, statesOf, troubledOf } from './partition-states.ts';
 import { totalOf } from './usage.ts';
@@ -30,10 +31,16 @@ const TROUBLED_MAX = 200;
 const REPLICAS_MAX = 1_000;
 
 export async function contactView(session: Session): Promise<ContactView> {
-  const survey = await session.surveyCluster();
+  const [survey] = await Promise.all([session.surveyCluster(), session.sampled]);
   const deleted = (await orNothing(session.polling.listDeletedTopics(BRIEFLY))) ?? [];
   const histories = replacedHistories(deleted.filter(({ isNameTaken }) => isNameTaken));
-  return { isStale: survey.isStale, silence: silenceText(survey), histories };
+  const consoles = survey.brokers
+    .filter(({ isInService, isSilent }) => isInService && !isSilent)
+    .map(({ nodeId, host }) => {
+      const url = consoleLink(session.monitor.consoleUrls.get(nodeId), host);
+      return { nodeId, host, url };
+    });
+  return { isStale: survey.isStale, silence: silenceText(survey), histories, consoles };
 }
 
 export async function clusterView(session: Session): Promise<ClusterView> {

@@ -33,6 +33,8 @@ export class Monitor {
   readonly lags: History = new History();
   readonly groups: Samples<GroupDescription> = new Samples();
   readonly queues: Samples<Omit<QueueRow, 'name' | 'topics' | 'paused'>> = new Samples();
+  /** By the id of the broker, as it has last said. */
+  readonly consoleUrls: Map<number, string | undefined> = new Map();
   readonly #admin: Admin;
   readonly #clock: Clock;
   #logs = new Map<string, LogExtent>();
@@ -85,6 +87,7 @@ export class Monitor {
     const [atMs, timeMs] = [this.#clock.monotonicMs(), this.#clock.wallMs()];
     const sample = async ({ nodeId }: { readonly nodeId: number }) => {
       const found = await orNothing(this.#admin.describeBroker(nodeId, BRIEFLY));
+      if (found !== undefined) this.consoleUrls.set(nodeId, found.consoleUrl);
       return [nodeId, found && { ...found, atMs }] as const;
     };
     const earlier = this.#traffic;

@@ -75,6 +75,16 @@ export const consoleSuite: Suite<Scenes> = {
       },
     ),
 
+    'the first page leads to failing queues and lagging groups': on('cluster', async (page) => {
+      await see(page.locator('.title'), '1 failing queue');
+      await see(row(card(page, 'Lagging groups'), 'billing'), '3,000');
+      await card(page, 'Lagging groups').getByRole('link', { name: 'billing' }).click();
+      await see(page, 'Lag over time');
+      await page.goBack();
+      await row(card(page, 'Failing queues'), 'mailers').getByRole('link', { name: '2' }).click();
+      await see(page, 'no such domain');
+    }),
+
     'changes a setting of another broker, and takes that back': on(
       'broker?name=2&tab=settings',
       async (page) => {
@@ -163,6 +173,57 @@ export const consoleSuite: Suite<Scenes> = {
       },
       { permissions: ['clipboard-read', 'clipboard-write'] },
     ),
+
+    'keeps and exports all that it has loaded': on('topic?name=orders', async (page) => {
+      for (let rows = 50; rows < 550; rows += 50) {
+        await seeOrders(page, ORDERS - 1, rows, -1);
+        await click(page, 'Load more');
+      }
+      await seeOrders(page, ORDERS - 1, 550, -1);
+      const [download] = await Promise.all([page.waitForEvent('download'), click(page, 'Export')]);
+      assert.equal(readFileSync(await download.path(), 'utf8').match(/\n/g)!.length, 550);
+      await click(page, 'Live');
+      await see(page, 'The live tail keeps only the newest 500');
+    }),
+
+    'sends once, however often a response is lost': on('topics', async (page, { client }) => {
+      await client.admin().createTopic({ name: 'payments', partitionCount: 1 });
+      await goTo(page, 'topic?name=payments');
+      const review = async (): Promise<void> => {
+        await click(page, 'Send message');
+        await fill(page, 'Value', 'pay once');
+        await click(page, 'Review');
+      };
+      let lost = 0;
+      await page.route('**/api/confirm', async (route) => {
+        const response = await route.fetch();
+        await (lost++ < 2 ? route.abort() : route.fulfill({ response }));
+      });
+      await review();
+      for (const _ of [1, 2]) {
+        await click(page, 'Confirm');
+        await see(page, 'it is not known whether it was done');
+      }
+      await click(page, 'Close');
+      await review();
+      await confirm(page, 'Stored at offset 0');
+      // Now it is known, so the same message is a new one.
+      await review();
+      await confirm(page, 'Stored at offset 1');
+      await client.admin().deleteTopic('payments');
+    }),
+
+    'keeps the typed value while a tombstone is chosen': on('topic?name=orders', async (page) => {
+      await click(page, 'Send message');
+      await fill(page, 'Value', 'kept');
+      await page.getByLabel('Send a tombstone').check();
+      await click(page, 'Review');
+      await see(page, 'Sends a tombstone');
+      await click(page, 'Back');
+      await page.getByLabel('Send a tombstone').uncheck();
+      await click(page, 'Review');
+      await see(page, 'Sends a value of 4 bytes');
+    }),
 
     'says what a shorter retention deletes, and asks for the name': on(
       'topic?name=orders&tab=settings',
@@ -374,6 +435,26 @@ export const consoleSuite: Suite<Scenes> = {
       await page.locator('tr:nth-child(2) button:focus').waitFor();
     }),
 
+    'the arrow keys work on a page that has just opened': on('groups', async (page) => {
+      await see(page, GROUPS[0]!);
+      await page.keyboard.press('ArrowDown');
+      await page.locator('tbody tr:nth-child(1) a:focus').waitFor();
+      await page.keyboard.press('ArrowDown');
+      await page.locator('tbody tr:nth-child(2) a:focus').waitFor();
+    }),
+
+    'a phone shows all sections': on(
+      'cluster',
+      async (page) => {
+        for (const width of [390, 320]) {
+          await page.setViewportSize({ width, height: 760 });
+          const box = (await page.getByRole('link', { name: 'Access' }).boundingBox())!;
+          assert.ok(box.x + box.width <= width, `at ${width} px`);
+        }
+      },
+      PHONE,
+    ),
+
     'every page fits a phone, and the theme is remembered': on(
       'cluster',
       async (page) => {
@@ -492,8 +573,11 @@ export const consoleSuite: Suite<Scenes> = {
         async (page) => {
           await logIn(page, 'root');
           await click(page, 'Create user');
-          await fill(page, 'Name', 'dan');
+          await fill(page, 'Name', 'dan ');
           for (const label of ['Password', 'Password again']) await fill(page, label, 'nad');
+          await click(page, 'Review');
+          await see(page, 'must not begin or end with a blank');
+          await fill(page, 'Name', 'dan');
           await click(page, 'Review');
           await confirm(page, 'Created dan');
           await choose(page, 'user dan', 'Grant rights');
@@ -552,6 +636,22 @@ export const consoleSuite: Suite<Scenes> = {
       },
     ),
 
+    'says when its own node is away, and leads to the consoles of the others': on(
+      'cluster',
+      async (page, { cluster }) => {
+        const other = `http://${cluster.node(2).httpAddress}/`;
+        await see(page, '3 of 3');
+        await page.waitForResponse('**/api/contact');
+        await page.route(`${new URL(page.url()).origin}/**`, (route) => route.abort());
+        await see(page, 'This page has lost node 1');
+        assert.equal(await page.getByText('Up', { exact: true }).first().isVisible(), false);
+        const link = page.getByRole('link', { name: other });
+        assert.equal(await link.getAttribute('href'), `${other}#/cluster`);
+        await page.unrouteAll();
+        await see(page, '3 of 3');
+      },
+    ),
+
     'shows a dead broker, still reads all messages, and says when the majority and its own node are gone':
       on('cluster', async (page, { cluster }) => {
         await see(page, '3 of 3');
@@ -578,7 +678,7 @@ export const consoleSuite: Suite<Scenes> = {
         await see(page, /Writes with acks=all wait in \d+ of/);
         await see(page, /lack \d+ partitions for which no leader answers/);
         await cluster.node(1).kill();
-        await see(page, 'The node does not answer');
+        await see(page, 'This page has lost node 1');
       }),
   },
 };

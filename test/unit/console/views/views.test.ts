@@ -26,6 +26,7 @@ test('without a majority the views count silent brokers as down, and say what th
   for (const id of [2, 3]) cluster.node(id).machine.crash('power');
   expect(await call('contact', {})).toEqual({
     histories: [],
+    consoles: [{ nodeId: 1, host: expect.any(String), url: null }],
     isStale: true,
     silence: 'brokers 2, 3 do not answer',
   });

@@ -113,6 +113,7 @@ export interface DescribeBrokerResponse {
   readonly producedBytes: number;
   readonly fetchedBytes: number;
   readonly replicas: readonly ReplicaSize[];
+  readonly consoleUrl?: string | undefined;
 }
 
 export interface ReplicaSize {

@@ -20,7 +20,7 @@ export const scheduleUseCases: UseCaseTable<ScheduleUseCases> = {
     needs: ({ topic }) => [onTopic('Write', topic)],
     // A single record is a write like any other. One that repeats outlasts its author's rights, so
     // the audit log names the author. Only its shard knows that a cancellation has ended one.
-    rehearse: endRehearsal,
+    rehearse: async () => endRehearsal(),
     run: (context, request) =>
       context.schedules.schedule(request, (repeats) => {
         if (!isAudited(context)) return;

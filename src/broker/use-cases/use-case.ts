@@ -83,7 +83,7 @@ export function authorizing<Api>(table: UseCaseTable<Api>): (context: Context) =
 }
 
 function rehearsed(useCase: AnyUseCase): AnyUseCase {
-  const { changes, rehearse = changes && endRehearsal } = useCase;
+  const { changes, rehearse = changes && (async () => endRehearsal()) } = useCase;
   return typeof rehearse === 'function' ? { ...useCase, run: rehearse } : useCase;
 }
 

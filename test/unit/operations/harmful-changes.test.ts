@@ -100,6 +100,7 @@ async function withWorker(admin, { cluster, context }) {
   context.connect = () => openClient(options, { env, transport: cluster.transport });
   const client = await cluster.run(context.connect());
   context.session = new Session({ client, polling: client }, '', env, logger);
+  context.who = { ...context.who, principal: 'User:boss' };
   await cluster.run(client.admin().grant(WORKER));
 }
 

@@ -42,7 +42,7 @@ export async function checkHanging(
   const searched = new Set(responses.flatMap((response) => response.searched));
   const missing = leaders.findIndex((_, index) => !searched.has(index));
   if (missing >= 0) {
-    const detail = `the coordinator of ${TRANSACTIONS_TOPIC}-${missing} has not told whether it knows ${subject}`;
+    const detail = `the coordinator of ${TRANSACTIONS_TOPIC}-${missing} has not told whether it knows ${subject}; if it stays offline, "varve cluster health" names the way on`;
     throw new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, detail);
   }
 }

@@ -24,6 +24,7 @@ export async function findErasures(
 export interface Marker {
   readonly offset: number;
   readonly leaderEpoch: number;
+  readonly timeMs: number;
 }
 
 /** The last erase marker of each key, by the `textOf` the key, in the chunks from an offset on. */
@@ -38,9 +39,9 @@ export async function findMarkers(
   // The chunks of several backups may overlap.
   for await (const bytes of archive.readChunks(folder, chunks, isMarked))
     for (const batch of splitBatches(bytes))
-      for (const { key, offset } of markersIn(batch))
+      for (const { key, offset, timeMs } of markersIn(batch))
         if (offset > (markers.get(textOf(key))?.offset ?? -1))
-          markers.set(textOf(key), { offset, leaderEpoch: batch.leaderEpoch });
+          markers.set(textOf(key), { offset, leaderEpoch: batch.leaderEpoch, timeMs });
   return markers;
 }
 

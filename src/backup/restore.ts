@@ -5,6 +5,7 @@ import { BackupError } from './errors.ts';
 import type { Manifest } from './manifest.ts';
 import { whileReading } from './read-leases.ts';
 import { carryOut } from './restore/carry-out.ts';
+import { checkExposure } from './restore/exposure.ts';
 import { inspect } from './restore/inspect-target.ts';
 import type { RestoreOptions } from './restore/options.ts';
 import { type Plan, planRestore } from './restore/plan.ts';
@@ -80,6 +81,7 @@ async function restore(
       const decision = planRestore(facts);
       const { plan } = decision;
       checkRights(facts, decision);
+      checkExposure(facts);
       await validate(deps.cluster, plan);
       await onPlan(plan);
       const { manifest, around } = facts.selection;

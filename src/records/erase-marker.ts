@@ -15,7 +15,7 @@ export const isEraseMarker = (record: RecordCursor): boolean =>
   !record.hasValue && record.headers.some(({ key }) => key === ERASE_HEADER);
 
 /** The erase markers of a batch. Throws `CorruptError`. */
-export function markersIn(batch: BatchView): { key: Uint8Array; offset: number }[] {
+export function markersIn(batch: BatchView): { key: Uint8Array; offset: number; timeMs: number }[] {
   const { buffer, byteOffset, length } = batch.bytes;
   if (batch.compression === 0 && !Buffer.from(buffer, byteOffset, length).includes(ERASE_HEADER))
     return [];
@@ -23,7 +23,7 @@ export function markersIn(batch: BatchView): { key: Uint8Array; offset: number }
   const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
   while (cursor.advance())
     if (cursor.hasKey && isEraseMarker(cursor))
-      markers.push({ key: cursor.key!, offset: cursor.offset });
+      markers.push({ key: cursor.key!, offset: cursor.offset, timeMs: cursor.timestamp });
   return markers;
 }
 

@@ -1,4 +1,5 @@
 import { nameList } from '../../model/name-list.ts';
+import { exposureOf } from '../restore/exposure.ts';
 import type { Facts, Warn } from '../restore/inspect-target.ts';
 import { relativesOf } from '../restore/live-topics.ts';
 import { keepsName } from '../restore/options.ts';
@@ -11,7 +12,7 @@ import { planTopic } from '../restore/plan-topics.ts';
 const LIMITS = [
   'the bucket has only uploaded records, and shows no common moment: each partition ends at its last upload, so a transaction may be incomplete, and new records reuse the later offsets',
   'the bucket has no groups, queues, scheduled records, users or ACLs, and no topics that were not tiered',
-  'an erasure or deletion that the bucket had not yet seen is undone; repeat it after the restore',
+  'a deletion that the bucket had not yet seen is undone, and so is such an erasure unless this cluster has it; repeat it after the restore',
 ];
 
 /** The restore of one topic. */
@@ -44,6 +45,8 @@ export function planStep(facts: Facts): Step {
     if (other.deletion) warn(`${topic.name} will lack what this cluster has added to ${what}`);
   }
   const queues = planQueues(facts, warn);
+  const exposure = exposureOf(facts);
+  if (exposure !== undefined) warn(exposure);
   const plan: Plan = {
     backup: selection.manifest.id,
     olderBackups: [],

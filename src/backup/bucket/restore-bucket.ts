@@ -1,17 +1,19 @@
 import { orNothing } from '../../client/admin/briefly.ts';
 import { argumentError, VarveError } from '../../client/errors.ts';
+import { Retry } from '../../client/retry.ts';
 import { forEachLimited } from '../../env/concurrency.ts';
 import { hasReservedPrefix, topicByName } from '../../metadata/image.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { Store } from '../../object-store/store.ts';
-import { bytesOf } from '../../schedule/stored-records.ts';
 import type { Cluster, Snapshot } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
 import { carryOut } from '../restore/carry-out.ts';
-import { type ErasedKeys, liveMarkers } from '../restore/erased-keys.ts';
+import { addLiveMarkers, type ErasedKeys } from '../restore/erased-keys.ts';
+import { checkExposure } from '../restore/exposure.ts';
 import { type Facts, loginOf } from '../restore/inspect-target.ts';
-import { relativesOf, topicsOnceNamed } from '../restore/live-topics.ts';
+import { LaterErasures } from '../restore/later-erasures.ts';
+import { topicsOnceNamed } from '../restore/live-topics.ts';
 import { sourceText } from '../restore/options.ts';
 import type { Plan } from '../restore/plan.ts';
 import { inCluster, readProgress } from '../restore/progress.ts';
@@ -91,9 +93,10 @@ async function planAll(
   const steps: Step[] = [];
   for (const topic of chosen) {
     const selection = await selectTopic(archive, topic, snapshot, options);
-    if (isRestored(snapshot, selection)) continue;
+    if (isRestored(snapshot, selection, options)) continue;
     const step = planStep(await inspect(cluster, snapshot, selection, options));
     checkRights(step.facts, step.decision);
+    checkExposure(step.facts);
     steps.push(step);
   }
   if (steps.length === 0)
@@ -110,12 +113,16 @@ async function planAll(
 }
 
 /** Whether an earlier run has completed the topic. @throws VarveError if its name is taken */
-function isRestored({ image }: Snapshot, { manifest, topics }: BucketSelection): boolean {
+function isRestored(
+  { image }: Snapshot,
+  { manifest, topics }: BucketSelection,
+  options: BucketOptions,
+): boolean {
   const { name, backup } = topics[0]!;
   const present = topicByName(image, name);
   if (present === undefined) return false;
   const { source, isRunning } = present.restore ?? {};
-  if (source === sourceText(manifest.id, backup.topicId, {})) return !isRunning;
+  if (source === sourceText(manifest.id, backup.topicId, options)) return !isRunning;
   const problem = isRunning
     ? `a restore has begun topic ${name} from a backup, or from other objects than this run would read`
     : `topic ${name} exists`;
@@ -133,6 +140,7 @@ async function inspect(
 ): Promise<Facts> {
   const { image } = snapshot;
   const { name, backup } = selection.topics[0]!;
+  const isStore = backup.configs['key.index'] === 'events';
   const wanted = {
     groups: topicsOnceNamed(image, name).length > 0,
     queues: [...image.queues.values()].some((queue) => jobTopicsOf(queue).includes(name)),
@@ -146,9 +154,9 @@ async function inspect(
     // A purge during the read may have taken a part of the progress. Then this lacks the topic.
     cluster: wanted.groups || wanted.queues ? await cluster.snapshot() : snapshot,
     login: await loginOf(cluster),
-    erased: new Map([[name, await findErased(cluster, snapshot, selection)]]),
+    erased: new Map(isStore ? [[name, await findErased(cluster, snapshot, selection)]] : []),
     metadata: [],
-    newerMetadata: undefined,
+    original: { mode: selection.manifest.accessMode },
     saved: undefined,
     schedules: new Map(),
     lostEarlier: [],
@@ -161,15 +169,12 @@ async function inspect(
 async function findErased(
   cluster: Cluster,
   { image }: Snapshot,
-  { topics, markers }: BucketSelection,
+  { manifest, topics, markers }: BucketSelection,
 ): Promise<ErasedKeys> {
   const topic = topics[0]!;
-  const later = new Set<string>();
-  const isStore = topic.backup.configs['key.index'] === 'events';
-  for (const relative of isStore ? relativesOf(image, topic) : [])
-    for (const index of relative.topic.partitions.keys())
-      for (const [key] of (await liveMarkers(cluster, relative, index, undefined)) ?? [])
-        later.add(`${bytesOf(key)}`);
+  const later = topic.histories.map((_, index) => new LaterErasures(topic, index, manifest.timeMs));
+  const retry = new Retry(cluster.env, { signal: cluster.signal });
+  for (const each of later) await addLiveMarkers(cluster, image, each, retry);
   // The plan has its own warning of the erasures that nobody knows.
-  return { applied: markers, afterTime: [], later: [...later], isCurrent: true };
+  return { applied: markers, afterTime: [], since: later.map(({ keys }) => keys), isCurrent: true };
 }

@@ -30,7 +30,14 @@ const SAFE_CONFIGS = {
 export interface BucketOptions
   extends Pick<
     RestoreOptions,
-    'topic' | 'as' | 'configs' | 'replicationFactor' | 'recordsOnly' | 'isDryRun'
+    | 'topic'
+    | 'as'
+    | 'configs'
+    | 'replicationFactor'
+    | 'recordsOnly'
+    | 'isDryRun'
+    | 'revives'
+    | 'force'
   > {
   /** With `topic`: how many partitions it had, if the bucket does not know. */
   readonly partitionCount?: number | undefined;
@@ -85,7 +92,7 @@ export async function selectTopic(
     id: BUCKET_ID + hash('sha256', JSON.stringify(choice)).slice(0, 16),
     clusterId: '',
     timeMs: topic.modifiedMs,
-    accessMode: 'off',
+    accessMode: description?.isEnforced ? 'enforce' : 'off',
     settings: {},
     topicDefaults: original?.defaults ?? {},
     nextProducerId: description?.nextProducerId ?? 0,

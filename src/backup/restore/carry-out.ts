@@ -15,6 +15,7 @@ import {
 } from './fill-partition.ts';
 import type { Facts } from './inspect-target.ts';
 import type { Decision } from './plan.ts';
+import { writeMarkers } from './write-markers.ts';
 import { writeState } from './write-state.ts';
 
 const PIECE_BYTES = 4 * 1024 * 1024;
@@ -49,4 +50,8 @@ export async function writeRecords(deps: FillDeps, targets: readonly Target[]): 
       await forEachLimited(some, areSmall ? 8 * AT_A_TIME : AT_A_TIME, ({ target, index }) =>
         restorePartition(deps, target, index, pieceBytes),
       );
+  await forEachLimited(places, AT_A_TIME, async ({ target, index }) => {
+    while (!(await writeMarkers(deps, target, index)))
+      await restorePartition(deps, target, index, pieceBytes);
+  });
 }

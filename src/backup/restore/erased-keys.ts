@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { VarveError } from '../../client/errors.ts';
+import { Retry } from '../../client/retry.ts';
 import { mapLimited } from '../../env/concurrency.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { markersIn } from '../../records/erase-marker.ts';
@@ -7,70 +8,73 @@ import { bytesOf, textOf } from '../../schedule/stored-records.ts';
 import type { Archive } from '../archive.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
-import { findErasures } from '../erasures.ts';
-import { chunksOf, type Entry, type Manifest, type TopicBackup } from '../manifest.ts';
+import { findMarkers, type Marker } from '../erasures.ts';
+import { chunksOf, type Manifest, type TopicBackup } from '../manifest.ts';
 import { AT_A_TIME } from '../transfer.ts';
-import { allChunksOf, type History, historiesOf } from './history.ts';
-import { liveBatches, type Relative, relativesOf } from './live-topics.ts';
+import { allChunksOf, type History, historyOf } from './history.ts';
+import { type ErasedSince, LaterErasures } from './later-erasures.ts';
+import { liveBatches, relativesOf } from './live-topics.ts';
 import type { SelectedTopic, Selection } from './selection.ts';
 import type { UnreadFiles } from './unread-files.ts';
 
+/** A store that was just deleted opens its logs anew. This is for all its partitions together. */
+const LEADER_WAIT_MS = 3_000;
+
 export interface ErasedKeys {
-  /** The restore leaves out their events. */
+  /** How many keys have a marker in the backup. The restore leaves out their events. */
   readonly applied: number;
   /** The keys that were erased after the time of `--until`. */
   readonly afterTime: readonly string[];
-  /** Only a newer backup or the cluster has their markers. */
-  readonly later: readonly string[];
+  /** By partition. Only a newer backup or the cluster has their markers. */
+  readonly since: readonly ErasedSince[];
   /** False if the cluster cannot tell what was erased after the newest backup. */
   readonly isCurrent: boolean;
 }
 
 const nameOf = (key: string): string => `${bytesOf(key)}`;
 
+export const keysIn = (since: readonly ErasedSince[] = []): string[] =>
+  since.flatMap((each) => Array.from(each.keys(), nameOf));
+
 /** By the new name of each event store. */
 export async function findErased(
   { archive, cluster }: BackupDeps,
   image: MetadataImage,
-  { manifest, topics }: Selection,
+  { manifest, topics, around }: Selection,
   unread: UnreadFiles,
 ): Promise<Map<string, ErasedKeys>> {
   const stores = topics.filter(({ backup }) => backup.configs['key.index'] === 'events');
   if (stores.length === 0) return new Map();
   const newest = await lastStates(archive, manifest, unread);
   const find = async (store: SelectedTopic): Promise<[string, ErasedKeys]> => {
-    const { backup, name, histories, limits } = store;
-    const isHeir = ({ topicId, origins }: TopicBackup): boolean =>
-      [{ topicId }, ...origins].some((each) => each.topicId === backup.topicId);
-    const heirs = newest.filter(isHeir).map(historiesOf);
-    const relatives = relativesOf(image, store);
+    const { backup, name, histories, limits, present } = store;
+    const heirs = newest.filter(({ topicId, origins }) =>
+      [{ topicId }, ...origins].some((each) => each.topicId === backup.topicId),
+    );
     // A restored store lacks the last markers of its original.
     let isCurrent = image.topics.has(backup.topicId);
     let applied = 0;
     const afterTime: string[] = [];
-    const later = new Set<string>();
+    const since: ErasedSince[] = [];
+    const retry = new Retry(cluster.env, { signal: cluster.signal });
     for (const [index, history] of histories.entries()) {
+      const from = Math.min(present?.ends[index] ?? 0, history.stable);
       const markersOf = (each: History) =>
-        findErasures(archive, each.folder, allChunksOf(each), store.present?.ends[index]);
+        findMarkers(archive, each.folder, allChunksOf(each), from);
       const own = await markersOf(history);
-      const add = (markers: Iterable<[string, number]> = []): void => {
-        for (const [key, offset] of markers) if (own.get(key) !== offset) later.add(key);
-      };
-      for (const heir of heirs.flatMap((each) => each[index] ?? []))
-        if (!isDeepStrictEqual(heir, history)) add(await markersOf(heir).catch(unread.note));
-      for (const relative of relatives) {
-        // A restored store has leader epochs of its own.
-        const isOriginal = relative.topic.topicId === backup.topicId;
-        const copied = isOriginal ? chunksOf(history).at(-1) : undefined;
-        const markers = await liveMarkers(cluster, relative, index, copied);
-        isCurrent &&= markers !== undefined;
-        add(markers);
+      const later = new LaterErasures(store, index, (around?.after ?? manifest).timeMs, own);
+      for (const heir of heirs) {
+        const other = historyOf(heir, index);
+        if (other !== undefined && !isDeepStrictEqual(other, history))
+          later.add(heir, await markersOf(other).catch(unread.note));
       }
+      if (!(await addLiveMarkers(cluster, image, later, retry))) isCurrent = false;
+      since.push(later.keys);
       applied += own.size;
-      for (const [key, offset] of own)
+      for (const [key, { offset }] of own)
         if (offset >= limits[index]!.end) afterTime.push(nameOf(key));
     }
-    return [name, { applied, afterTime, later: Array.from(later, nameOf), isCurrent }];
+    return [name, { applied, afterTime, since, isCurrent }];
   };
   return new Map(await mapLimited(stores, AT_A_TIME, find));
 }
@@ -88,20 +92,39 @@ async function lastStates(
   return [...states.values()];
 }
 
-/** Undefined if the partition cannot be read, which may be the reason for the restore. */
-export async function liveMarkers(
+/** False if a copy cannot be read, which may be the reason for the restore. */
+export async function addLiveMarkers(
   cluster: Cluster,
-  { topic, ends }: Relative,
-  partition: number,
-  copied: Entry | undefined,
-): Promise<Map<string, number> | undefined> {
-  const markers = new Map<string, number>();
-  try {
-    for await (const batch of liveBatches(cluster, topic, partition, ends[partition], copied))
-      for (const { key, offset } of markersIn(batch)) markers.set(textOf(key), offset);
-    return markers;
-  } catch (error) {
-    if (VarveError.is(error) || error instanceof StaleError) return undefined;
-    throw error;
+  image: MetadataImage,
+  later: LaterErasures,
+  retry: Retry,
+): Promise<boolean> {
+  const { store, partition } = later;
+  let isComplete = true;
+  for (const { topic, ends } of relativesOf(image, store)) {
+    const { topicId, restore } = topic;
+    // A restored store has leader epochs of its own.
+    const isOriginal = topicId === store.backup.topicId;
+    const copied = isOriginal ? chunksOf(store.histories[partition]!).at(-1) : undefined;
+    const markers = new Map<string, Marker>();
+    const read = async (): Promise<void> => {
+      for await (const batch of liveBatches(cluster, topic, partition, ends[partition], copied))
+        for (const { key, ...marker } of markersIn(batch))
+          markers.set(textOf(key), { ...marker, leaderEpoch: batch.leaderEpoch });
+    };
+    while (!(await read().then(() => true, unlessOfCluster))) {
+      if (retry.waitedMs >= LEADER_WAIT_MS) {
+        isComplete = false;
+        break;
+      }
+      await retry.pause();
+    }
+    later.add({ topicId, origins: restore?.origins ?? [] }, markers);
   }
+  return isComplete;
+}
+
+function unlessOfCluster(error: unknown): false {
+  if (VarveError.is(error) || error instanceof StaleError) return false;
+  throw error;
 }

@@ -13,6 +13,7 @@ import { BackupError } from '../errors.ts';
 import { bytesOf, type Entry } from '../manifest.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { allChunksOf, batchesOf, chunksWithin } from './history.ts';
+import type { ErasedSince } from './later-erasures.ts';
 import { restoredBatch } from './restored-batches.ts';
 import type { SelectedTopic } from './selection.ts';
 
@@ -31,6 +32,8 @@ export interface FillDeps extends BackupDeps {
 /** A topic of a backup, and the new topic that gets its records. */
 export interface Target extends SelectedTopic {
   readonly topicId: TopicId;
+  /** Only of an event store, by partition. Their markers follow the records of the backup. */
+  readonly erasedSince?: readonly ErasedSince[] | undefined;
 }
 
 /** Batches for one request. */
@@ -88,7 +91,8 @@ export async function restorePartition(
   const send = (piece: Omit<Piece, 'to'>, startOffset = 0) =>
     appendPaced(deps, target, index, { ...piece, startOffset, arrivals: history.arrivals });
   const findEnd = () => send({ batches: NOTHING, unchecked: false }, start);
-  for (let at = await findEnd(); at !== end; at = await findEnd()) {
+  const isFilled = (at: number): boolean => (target.erasedSince ? at >= end : at === end);
+  for (let at = await findEnd(); !isFilled(at); at = await findEnd()) {
     for await (const piece of piecesFrom(deps, target, index, at, pieceBytes)) {
       if ((await send(piece)) !== piece.to) break;
       await transfer.moved(piece.batches.length, cluster.signal);
@@ -159,7 +163,7 @@ export function callLeader<Request, Response>(
 
 async function* piecesFrom(
   { archive, cluster }: BackupDeps,
-  { backup, histories, name, limits }: Target,
+  { backup, histories, name, limits, erasedSince }: Target,
   index: number,
   first: number,
   pieceBytes: number,
@@ -168,7 +172,10 @@ async function* piecesFrom(
   const limit = limits[index]!;
   let to = first;
   // Also the markers past the end: what was erased must not come back.
-  const erasures = await findErasures(archive, history.folder, allChunksOf(history), first);
+  const erasures = new Map(
+    await findErasures(archive, history.folder, allChunksOf(history), first),
+  );
+  for (const key of erasedSince?.[index]?.keys() ?? []) erasures.set(key, limit.end);
   const idsFromMs =
     cluster.env.clock.wallMs() - Number(backup.configs['min.compaction.lag.ms'] ?? 0);
   let pending: Uint8Array[] = [];

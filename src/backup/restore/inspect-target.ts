@@ -15,6 +15,7 @@ import { findLosses, type Loss } from './lost-earlier.ts';
 import { hasState, keepsName, type RestoreOptions } from './options.ts';
 import { inBackup, inCluster, type Progress, readProgress } from './progress.ts';
 import { divergenceWarnings, staleProgressWarnings } from './reused-offsets.ts';
+import { type SavedAccess, savedAccessOf } from './saved-access.ts';
 import { WaitingRecords } from './schedules.ts';
 import { selectTime } from './select-time.ts';
 import { readableIds, type Selection, selectNewest } from './selection.ts';
@@ -44,8 +45,7 @@ export interface Facts {
   /** Without the topics that an earlier run has completed. */
   readonly selection: Selection;
   readonly metadata: readonly MetadataRecord[];
-  /** The metadata of the newest backup, if a whole cluster is restored from an older one. */
-  readonly newerMetadata: readonly MetadataRecord[] | undefined;
+  readonly original: SavedAccess;
   /** Undefined if its files cannot be read. */
   readonly saved: Progress | undefined;
   readonly live: Progress;
@@ -122,6 +122,7 @@ export async function inspect(
     ? await countSchedules(deps, selection, untilMs, nowMs).catch(unlessNeeded)
     : undefined;
   const metadata = metadataOf(manifest);
+  const newest = options.revives ? undefined : await newestAfter(archive, manifest, unread);
   return {
     basis: image,
     options,
@@ -133,7 +134,7 @@ export async function inspect(
     cluster: await snapshot(),
     login: await loginOf(cluster),
     metadata,
-    newerMetadata: topic === undefined ? await metadataAfter(archive, manifest, unread) : undefined,
+    original: savedAccessOf(manifest, newest, image.access),
     schedules: schedules ?? new Map(),
     erased: await findErased(deps, image, selection, unread),
     lostEarlier: isNewest && readsHistory ? await findLosses(ids, manifest, topic, unread) : [],
@@ -166,13 +167,13 @@ const reuseWarnings = async (
   ...((await deadLetterWarnings(archive, selection).catch(unread.note)) ?? []),
 ];
 
-async function metadataAfter(
+async function newestAfter(
   archive: Archive,
   chosen: Manifest,
   unread: UnreadFiles,
-): Promise<Facts['newerMetadata']> {
+): Promise<Manifest | undefined> {
   const newer = (await archive.someIds()).filter((id) => id > chosen.id);
-  for await (const newest of unread.readableManifests(newer.reverse())) return metadataOf(newest);
+  for await (const newest of unread.readableManifests(newer.reverse())) return newest;
   return undefined;
 }
 

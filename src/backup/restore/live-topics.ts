@@ -35,14 +35,14 @@ export const topicsOnceNamed = (image: MetadataImage, wanted: string | undefined
  */
 export async function* liveBatches(
   cluster: Cluster,
-  { name, topicId, partitions }: TopicImage,
+  { name, topicId, partitions, deletion }: TopicImage,
   partition: number,
   from = 0,
   copied?: Entry,
 ): AsyncIterable<BatchView> {
   const { leader, leaderEpoch } = partitions[partition]!;
   if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);
-  const place = { topicId, partition, leaderEpoch };
+  const place = { topicId, partition, leaderEpoch, ...(deletion && { mayBeDeleted: true }) };
   const query = { partitions: [{ place, copiedTo: copied?.to ?? 0 }], cutId: '' };
   const ends = await cluster.call(leader, backupMethods.findEnds, query);
   const { startOffset, endOffset, open, copiedEpoch } = ends.partitions[0]!;

@@ -22,6 +22,12 @@ export interface RestoreOptions {
   readonly keepsProgress?: boolean | undefined;
   /** Leaves `access.mode` as the cluster has it. */
   readonly keepsAccessMode?: boolean | undefined;
+  /** Brings back the keys, users and rights that were taken away after the backup. */
+  readonly revives?: boolean | undefined;
+  /** Ends a standby. */
+  readonly promotes?: boolean | undefined;
+  /** Confirms that more users may read a topic than its original. */
+  readonly force?: boolean | undefined;
   /** Ends after the plan. */
   readonly isDryRun?: boolean | undefined;
 }
@@ -36,10 +42,12 @@ export const hasState = (options: RestoreOptions): boolean =>
 export function sourceText(
   id: string,
   topicId: string,
-  { backup, untilMs, isStrict }: RestoreOptions,
+  { backup, untilMs, isStrict, revives, promotes }: RestoreOptions,
 ): string {
   const isJoined = untilMs !== undefined && backup === undefined;
   const flags = [...(isJoined ? ['joined'] : []), ...(isStrict ? ['strict'] : [])];
+  // The copies of a standby have their batches already.
+  if (revives && !promotes) flags.push('revive');
   return [id, topicId, untilMs, ...flags].join('/');
 }
 
@@ -58,6 +66,6 @@ export function flagsIn(source: string): string {
   return [
     ...(flags.includes('joined') ? [] : [`--backup ${id}`]),
     ...(untilMs ? [`--until ${new Date(Number(untilMs)).toISOString()}`] : []),
-    ...(flags.includes('strict') ? ['--strict'] : []),
+    ...flags.flatMap((flag) => (flag === 'joined' ? [] : `--${flag}`)),
   ].join(' ');
 }

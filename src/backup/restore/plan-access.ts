@@ -5,10 +5,10 @@ import {
   allAcls,
   hasAcl,
   noAccess,
-  replayAccess,
 } from '../../metadata/access.ts';
 import { type Acl, aclText } from '../../model/acl.ts';
 import type { Facts, Warn } from './inspect-target.ts';
+import { withAcls } from './saved-access.ts';
 
 /**
  * What becomes of a user or a right. One that is `kept` differs from the backup, or is not in it.
@@ -30,12 +30,9 @@ export const NO_ACCESS_STEP: AccessStep = { users: [], rights: [], records: [] }
  * The backup wins over what an access file has seeded: the original had that file, too, and its
  * admins have changed things since. What people have made in the new cluster stays.
  */
-export function planAccess(
-  { cluster, metadata, newerMetadata, login }: Facts,
-  warn: Warn,
-): AccessStep {
+export function planAccess({ cluster, original, login }: Facts, warn: Warn): AccessStep {
   const { access } = cluster.image;
-  const saved = accessIn(metadata);
+  const saved = original.access!;
   const whyKept: WhyKept = (principal, isSeeded) => {
     if (!isSeeded) return 'the cluster has it already';
     if (access.fileRevision > saved.fileRevision)
@@ -44,7 +41,6 @@ export function planAccess(
   };
   const users = [...planUsers(access, saved, whyKept, warn)];
   const rights = [...planRights(access, saved, whyKept, warn)];
-  if (newerMetadata !== undefined) warnOfRevived(saved, accessIn(newerMetadata), users, warn);
   const records: AccessRecord[] = [];
   for (const { user: name, fate } of users) {
     // A new user in place of a new password also ends the connections of the old one.
@@ -56,33 +52,6 @@ export function planAccess(
     if (fate !== 'kept') records.push({ type: fate === 'removed' ? 'remove-acl' : 'acl', ...acl });
   records.push({ type: 'access-file', revision: saved.fileRevision });
   return { users, rights, records };
-}
-
-const accessIn = (metadata: Facts['metadata']): AccessImage =>
-  metadata
-    .filter((each) => each.type === 'user' || each.type === 'acl' || each.type === 'access-file')
-    .reduce(replayAccess, noAccess);
-
-/** An operator chooses an older backup for its records, and gets its users and rights with them. */
-function warnOfRevived(
-  saved: AccessImage,
-  newer: AccessImage,
-  users: AccessPlan['users'],
-  warn: Warn,
-): void {
-  for (const { user, fate } of users) {
-    if (fate === 'kept' || fate === 'removed') continue;
-    const later = newer.users.get(user);
-    if (later === undefined) warn(`user ${user} comes back, though it was deleted since`);
-    else if (!isDeepStrictEqual(later.verifiers, saved.users.get(user)!.verifiers))
-      warn(`user ${user} gets back a password that was set anew since`);
-  }
-  for (const acl of allAcls(saved))
-    if (!hasAcl(newer, acl))
-      warn(`the ACL "${aclText(acl)}" comes back, though it was removed since`);
-  for (const acl of allAcls(newer))
-    if (acl.permission === 'deny' && !hasAcl(saved, acl))
-      warn(`the backup lacks the ACL "${aclText(acl)}", which was added since`);
 }
 
 type WhyKept = (principal: string, isSeeded: boolean) => string | undefined;
@@ -120,10 +89,7 @@ function* planRights(
   whyKept: WhyKept,
   warn: Warn,
 ): Iterable<AccessPlan['rights'][number]> {
-  const seeded = access.seededAcls.reduce(
-    (all, acl) => replayAccess(all, { type: 'acl', ...acl }),
-    noAccess,
-  );
+  const seeded = withAcls(noAccess, access.seededAcls);
   for (const acl of allAcls(saved)) yield { acl, fate: 'restored' };
   for (const acl of allAcls(access)) {
     if (hasAcl(saved, acl)) continue;

@@ -5,6 +5,7 @@ import { ANONYMOUS } from '../../model/caller.ts';
 import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
 import { checkQueues } from './capacity.ts';
+import { exposureOf } from './exposure.ts';
 import type { Facts, ScheduleCount, Warn } from './inspect-target.ts';
 import { lossWarnings } from './lost-earlier.ts';
 import { hasState, keepsName } from './options.ts';
@@ -79,6 +80,8 @@ export function planRestore(facts: Facts): Decision {
   const groups = planGroups(facts, warn);
   const queues = planQueues(facts, warn);
   const access = isWhole ? planAccess(facts, warn) : NO_ACCESS_STEP;
+  const exposure = exposureOf(facts);
+  if (exposure !== undefined) warn(exposure);
   const older = [around?.before, around?.after].flatMap((each) => each?.id ?? []);
   const plan: Plan = {
     backup: manifest.id,
@@ -147,11 +150,11 @@ function planSchedules(
 
 /** What the cluster has of its own stays. */
 function planSettings(
-  { selection, cluster, options, metadata }: Facts,
+  { selection, cluster, options, metadata, original: { mode: accessMode } }: Facts,
   warn: Warn,
 ): Plan['settings'] {
   const { image } = cluster;
-  const { settings, accessMode } = selection.manifest;
+  const { settings } = selection.manifest;
   const own = image.brokerConfigs.get(null);
   const compare = (what: string, present: unknown, saved: unknown): void => {
     if (present !== undefined && !isDeepStrictEqual(present, saved))

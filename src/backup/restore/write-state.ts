@@ -73,7 +73,12 @@ async function attemptWrites(
       const source = sourceText(plan.backup, topic.backup.topicId, options);
       const topicId = await beginTopic(cluster, image, topic, plan.topics[at]!, source);
       begun.add(topicId);
-      return { ...topic, topicId };
+      const erasedSince = facts.erased.get(topic.name)?.since;
+      return {
+        ...topic,
+        topicId,
+        erasedSince: erasedSince && (options.revives ? [] : erasedSince),
+      };
     },
   );
   for (const record of isWhole ? metadata : [])

@@ -2,7 +2,13 @@ import type { Clock } from '../../env/ports.ts';
 import type { Log } from '../../log/log.ts';
 import { isCompacted } from '../../log/topic-config.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import { NO_LEADER_EPOCH, type Offset, offset, partitionName } from '../../model/ids.ts';
+import {
+  NO_LEADER_EPOCH,
+  type Offset,
+  offset,
+  partitionName,
+  type TopicId,
+} from '../../model/ids.ts';
 import { errorOf } from '../../model/refusal.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { emptyBatch } from '../../records/rebuild-batch.ts';
@@ -26,14 +32,20 @@ const READ_BYTES = 1024 * 1024;
  */
 const RESPONSE_MS = 5_000;
 
-type Replicas = Pick<ReplicaManager, 'findById'>;
+type Replicas = Pick<ReplicaManager, 'findById' | 'image'>;
 
 /** @throws ApiError here and in all functions below */
 export function ledPartition(replicas: Replicas, place: LedPartition | undefined): Partition {
   const topicId = Buffer.from(place?.topicId ?? '', 'base64url');
   if (place === undefined || topicId.length === 0)
     throw new ApiError(Errors.INVALID_REQUEST, 'the request names no partition');
-  const found = replicas.findById({ ...place, topic: '', topicId, mayBeClosed: true });
+  // A deleted topic is found only by its hidden name.
+  const known = place.mayBeDeleted
+    ? replicas.image.topics.get(place.topicId as TopicId)
+    : undefined;
+  const topic = known?.name ?? '';
+  const mayBeDeleted = known !== undefined;
+  const found = replicas.findById({ ...place, topic, topicId, mayBeClosed: true, mayBeDeleted });
   if ('refusal' in found) throw errorOf(found.refusal);
   return found.partition;
 }

@@ -135,7 +135,7 @@ export function addBackup(program: Command, context: CommandContext): void {
       new Option(
         '--follow',
         'keep the cluster as a standby until stopped; a run without it promotes',
-      ).conflicts(['backup', 'topic', 'recordsOnly', 'dryRun', 'keepAccessMode']),
+      ).conflicts(['backup', 'topic', 'recordsOnly', 'dryRun', 'keepAccessMode', 'revive']),
     )
     .option('--backup <ID>', 'which backup (default: the newest)', someText)
     .option('--topic <TOPIC>', 'only this topic; the cluster may be in use', oneTopic)
@@ -150,6 +150,8 @@ export function addBackup(program: Command, context: CommandContext): void {
       wholeNumber(1),
     )
     .option('--records-only', 'no offsets of groups, and no scheduled records')
+    .option('--revive', 'bring back keys erased, and users and rights removed, after the backup')
+    .option('--yes', 'with --topic: confirm that more users may read it than its original')
     .option('--dry-run', 'only print the plan')
     .option('--keep-access-mode', 'do not switch on the access control that the original had')
     .addOption(rateOption())

@@ -147,6 +147,8 @@ function addRestore(noun: Command, context: CommandContext): void {
     .option('--records-only', 'groups do not keep their offsets in a deleted copy of the topic')
     .option('--skip-lost', 'leave gaps for missing or damaged objects')
     .option('--key-file <FILE>', "the old cluster's remote.storage.key.file", someText)
+    .option('--revive', 'bring back keys that this cluster has erased in a copy of the topic')
+    .option('--yes', 'confirm that more users may read a topic than its original')
     .option('--dry-run', 'only print the plan')
     .addOption(rateOption());
   addAdminOptions(restore).action(async (place, options) =>

@@ -229,9 +229,9 @@ export interface TopicMethods {
 
   /**
    * Brings a deleted topic back with its id, records and settings, and the offsets of its groups.
-   * Of several deleted topics of this name it takes the last, or that of `topicId`. Retention goes
-   * on at once, and deletes the records that have expired meanwhile. `configs` changes settings
-   * before that, and needs `force` if it keeps fewer records. `newName` gives it another name.
+   * Of several deleted topics of this name it takes the last, or that of `topicId`. Its records stay
+   * for a full `retention.ms`. `configs` changes settings, and needs `force` if it keeps fewer
+   * records. `newName` gives it another name, and needs `force` if more users may read that.
    */
   undeleteTopic(
     name: string,

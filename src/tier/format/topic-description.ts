@@ -1,3 +1,4 @@
+import { modeOf } from '../../access/access-config.ts';
 import { CorruptError } from '../../codec/reader.ts';
 import type { TopicOrigin } from '../../metadata/backups.ts';
 import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
@@ -21,6 +22,8 @@ export interface TopicDescription {
   readonly configs: Configs;
   /** The cluster's defaults that decide which records the topic keeps. */
   readonly defaults: Configs;
+  /** Set if the metadata said that the cluster enforced rights. */
+  readonly isEnforced?: true;
   readonly origins: readonly TopicOrigin[];
   readonly nextProducerId: number;
   readonly partitions: readonly PartitionDescription[];
@@ -40,6 +43,7 @@ export function describeTopic(
     ),
     configs: Object.fromEntries(configs),
     defaults,
+    ...(modeOf(image, 'off') === 'enforce' && { isEnforced: true }),
     origins: restore?.origins ?? [],
     nextProducerId: image.nextProducerId,
     partitions: partitions.map(({ leaderEpoch }, index) => {

@@ -15,6 +15,7 @@ import type { ConnectionOptions } from '../../cluster/connection.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { formatBytes } from '../../output/progress.ts';
+import { confirming } from '../../warnings/confirm.ts';
 import { type Options, untilStopped, withCluster, withoutArchive } from './backup.ts';
 import { planText } from './restore-plan-text.ts';
 
@@ -31,6 +32,8 @@ export interface RestoreOptions extends Options, ConnectionOptions {
   readonly keepAccessMode?: boolean;
   readonly keepProgress?: boolean;
   readonly strict?: boolean;
+  readonly revive?: boolean;
+  readonly yes?: boolean;
   readonly dryRun?: boolean;
 }
 
@@ -57,6 +60,7 @@ export function restore(
     configs: options.config,
     keepsAccessMode: options.keepAccessMode,
     keepsProgress: options.keepProgress,
+    revives: options.revive,
     isDryRun: dryRun,
   };
   const run = async (
@@ -92,8 +96,10 @@ export function restore(
     ? withoutArchive(options, context, (deps) =>
         run(deps, (show) => promoteFromStandby(deps, wanted, show)),
       )
-    : withCluster(place!, options, context, (deps) =>
-        run(deps, (show) => restoreBackup(deps, wanted, show)),
+    : confirming(options, context, (force) =>
+        withCluster(place!, options, context, (deps) =>
+          run(deps, (show) => restoreBackup(deps, { ...wanted, force }, show)),
+        ),
       );
 }
 

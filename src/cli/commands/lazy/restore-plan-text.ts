@@ -1,5 +1,7 @@
 import type { Plan } from '../../../backup/restore.ts';
 import { aclText } from '../../../model/acl.ts';
+import { nameList } from '../../../model/name-list.ts';
+import { printable } from '../../../model/printable.ts';
 import { counted } from '../../../model/quantities.ts';
 import { formatColumns } from '../../output/columns.ts';
 import { formatAge, formatBytes } from '../../output/progress.ts';
@@ -53,6 +55,12 @@ export function planText(plan: Plan, nowMs: number, title?: string): string {
         overdue,
         uncertain,
       ]),
+    ],
+    [
+      ['STORE', 'ERASED AFTER THE BACKUP'],
+      plan.topics
+        .filter(({ keysErasedSince }) => keysErasedSince.length > 0)
+        .map(({ name, keysErasedSince }) => [name, printable(nameList(keysErasedSince))]),
     ],
     [['USER', 'IS'], plan.users.map(({ user, fate }) => [user, fate])],
     [['ACL', 'IS'], plan.rights.map(({ acl, fate }) => [aclText(acl), fate])],

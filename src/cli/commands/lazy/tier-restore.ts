@@ -11,6 +11,7 @@ import { printResult } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { formatBytes } from '../../output/progress.ts';
+import { confirming } from '../../warnings/confirm.ts';
 import { showing, warningsTo } from './backup.ts';
 import { INTERRUPTED, type RestoreOptions } from './backup-restore.ts';
 import { planText } from './restore-plan-text.ts';
@@ -35,6 +36,7 @@ export async function restore(
     configs: options.config,
     partitionCount: partitions,
     skipsLost: options.skipLost,
+    revives: options.revive,
     isDryRun: dryRun,
   };
   const store = await open(place, options, context);
@@ -49,12 +51,12 @@ export async function restore(
   };
   await withClient(context, options, async (client) => {
     const deps = { cluster: new Cluster(client, env, signal, warn), store, transfer, warn };
-    const plan = await showing(transfer, context, () => restoreBucket(deps, wanted, show)).catch(
-      (error: unknown) => {
-        if (hasBegun) warn(INTERRUPTED);
-        return explainDamage(error);
-      },
-    );
+    const plan = await confirming(options, context, (force) =>
+      showing(transfer, context, () => restoreBucket(deps, { ...wanted, force }, show)),
+    ).catch((error: unknown) => {
+      if (hasBegun) warn(INTERRUPTED);
+      return explainDamage(error);
+    });
     const topics = dryRun ? [] : plan.topics.map(({ name }) => name);
     const copiedBytes = transfer.doneBytes;
     await printResult(context, options, {

@@ -68,7 +68,7 @@ export function addDeletion(noun: Command, context: CommandContext): void {
       'change a setting before retention goes on; repeatable',
       addKeyValue,
     )
-    .option('--yes', 'confirm a --config that keeps fewer records');
+    .option('--yes', 'confirm a --config that keeps fewer records, or a name with more readers');
   addAdminOptions(undelete).action((name, options) =>
     withAdmin(context, options, async (admin, { signal }) => {
       const { as: newName, id: topicId, config: configs = {} } = options;

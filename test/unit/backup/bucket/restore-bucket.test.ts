@@ -5,6 +5,7 @@ import { Cluster } from '../../../../src/backup/cluster.ts';
 import { createBackup } from '../../../../src/backup/create.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
 import { Transfer } from '../../../../src/backup/transfer.ts';
+import { nodeCaller } from '../../../../src/model/caller.ts';
 import { PLACE, tierCluster } from '../../../simulation/tiers/tier-cluster.ts';
 import { numbers, padded, TIERED, tierWorld } from '../../../support/tier-world.ts';
 import { MemoryStore } from '../backup-world.ts';
@@ -72,7 +73,7 @@ test('topics come back with their last names, settings, partitions and log start
   expect(site.replica(1, 'emptied').log).toMatchObject({ logStartOffset: 20, logEndOffset: 20 });
   expect(site.services().replicas.image.nextProducerId).toBeGreaterThan(1e9);
   expect(`${site.warnings}`).toMatch(
-    /without a name.*deleted topic deleted.*no common moment.*no groups.*erasure or deletion/,
+    /without a name.*deleted topic deleted.*no common moment.*no groups.*such an erasure/,
   );
   await expect(site.restore()).rejects.toThrow('nothing is changed');
   await expect(site.restore({ topic: 'purged' })).rejects.toThrow('has no topic purged');
@@ -202,4 +203,19 @@ test('a restored backup names the topics of an old bucket, and its readers go on
   ]);
   expect(await site.values()).toEqual(numbers(0, 45));
   expect(await site.run(read(site, 44))).toEqual(numbers(20, 45));
+});
+
+test('the topics of a cluster that enforced rights need a confirmation in an open one', async () => {
+  const old = await tierWorld({ settings: { 'super.users': 'User:root' } });
+  await old.fill(50);
+  const auth = { username: 'root', password: 'password of root' };
+  await old.run(old.admin.createUser('root', auth.password));
+  await old.pass(1_000);
+  const { controller } = old.servers.node(1).server!.broker.services;
+  const changes = [{ name: '', set: { 'access.mode': 'enforce' }, unset: [] }];
+  await old.run(controller.alterBrokerConfigs(changes, false, nodeCaller));
+  await old.pass(3_000);
+  const site = await newSite(old);
+  await expect(site.restore()).rejects.toMatchObject({ reason: 'unconfirmed' });
+  await site.restore({ force: true });
 });

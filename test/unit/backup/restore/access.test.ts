@@ -106,21 +106,111 @@ test('a login that the ACLs of the backup would stop is refused before the first
   expect(await other.run(newRoot.listUsers())).toHaveLength(4);
 });
 
-test('the plan of an older backup names the access that was taken away since', async () => {
+/** Monday's backup, and Tuesday's after three were shut out and one was let in. */
+async function olderBackup() {
   const world = await backupWorld();
+  const { run } = world;
+  await world.cluster.addTopic('t');
   const root = await seed(world);
-  const { id } = await world.backUp({ auth });
-  await world.run(root.setPassword('shop', secondPassword.password));
-  await world.run(root.revoke({ user: 'revoked', producer: 't' }));
-  await world.run(root.deleteUser('dismissed'));
+  await run(root.grant({ user: 'shop', consumer: 't', deny: true, host: '10.0.0.1' }));
+  const { id: backup } = await world.backUp({ auth });
+  await run(root.setPassword('shop', secondPassword.password));
+  await run(root.revoke({ user: 'revoked', producer: 't' }));
+  await run(root.deleteUser('dismissed'));
+  await run(root.revoke({ user: 'shop', consumer: 't', deny: true, host: '10.0.0.1' }));
+  await run(root.grant({ user: 'revoked', operation: 'Read', topic: 't', deny: true }));
+  await run(root.createUser('intruder', 'password of intruder'));
+  await run(root.grant(['intruder', 'revoked'].map((user) => ({ user, admin: true }))));
   await world.backUp({ auth });
   const other = await world.another();
-  const warningsOf = async (backup?: string) =>
-    (await other.restore({ backup, isDryRun: true })).plan.warnings.join('\n');
-  const warnings = await warningsOf(id);
-  expect(warnings).toMatch('user dismissed comes back');
-  expect(warnings).toMatch('user shop gets back a password');
-  expect(warnings).toMatch(/ACL ".*revoked.*" comes back/);
-  expect(warnings).not.toMatch('root');
-  expect(await warningsOf()).not.toMatch('since');
+  return { other, backup, root: await seed(other) };
+}
+
+test('an older backup gets the removals, denials and passwords of the newest, and no right that it adds', async () => {
+  const { other, backup, root } = await olderBackup();
+  const { plan } = await other.restore({ backup, auth });
+  expect(await whoWrites(other)).toEqual([false, false, false, true]);
+  expect((await other.run(root.listUsers())).map(({ name }) => name)).not.toContain('intruder');
+  expect(plan.rights.filter(({ acl }) => acl.principal === 'User:intruder')).toEqual([]);
+  const denied = plan.rights.filter(({ acl }) => acl.permission === 'deny');
+  expect(new Set(denied.map(({ acl }) => acl.principal))).toEqual(
+    new Set(['User:shop', 'User:revoked']),
+  );
+});
+
+test('an older backup gives its own users and rights on request', async () => {
+  const { other, backup } = await olderBackup();
+  await other.restore({ backup, auth, revives: true });
+  expect(await whoWrites(other)).toEqual([true, true, true, false]);
+});
+
+test('an older backup of an open cluster gets the mode of the newest', async () => {
+  const world = await backupWorld();
+  const { id: backup } = await world.backUp();
+  await seed(world);
+  await world.backUp({ auth });
+  const { plan } = await (await world.another()).restore({ backup, isDryRun: true });
+  expect(plan.settings).toEqual({ 'access.mode': 'enforce' });
+});
+
+const UNCONFIRMED = { code: 'POLICY_VIOLATION', reason: 'unconfirmed' };
+
+/** The intern reads all topics but t. */
+async function withIntern() {
+  const world = await backupWorld();
+  await world.cluster.addTopic('t');
+  const root = await seed(world);
+  const read = { user: 'intern', operation: 'Read' };
+  await world.run(root.grant({ ...read, topic: '*' }));
+  await world.run(root.grant({ ...read, topic: 't', deny: true }));
+  await world.backUp({ auth });
+  const deny = (topic: string) => world.run(root.grant({ ...read, topic, deny: true }));
+  return { world, root, read, deny };
+}
+
+test('a copy that more users could read than the original needs a confirmation', async () => {
+  const { world, root, deny } = await withIntern();
+  await expect(world.restore({ topic: 't', as: 'copy', auth })).rejects.toMatchObject({
+    ...UNCONFIRMED,
+    message: expect.stringContaining('User:intern could read copy'),
+  });
+  expect((await world.run(root.listTopics())).map(({ name }) => name)).not.toContain('copy');
+  const { plan } = await world.restore({ topic: 't', as: 'copy', auth, isDryRun: true });
+  expect(plan.warnings).toContainEqual(expect.stringContaining('User:intern'));
+  await world.restore({ topic: 't', as: 'confirmed', auth, force: true });
+  await deny('copy');
+  await world.restore({ topic: 't', as: 'copy', auth });
+});
+
+test('a topic does not come back without the denial that it had', async () => {
+  const { world, root, read } = await withIntern();
+  await world.run(root.deleteTopic('t'));
+  await world.run(root.revoke({ ...read, topic: 't', deny: true }));
+  await expect(world.restore({ topic: 't', auth })).rejects.toMatchObject(UNCONFIRMED);
+});
+
+test('a protected topic needs a confirmation in an open cluster, and in one with other readers', async () => {
+  const other = await (await withIntern()).world.another();
+  await expect(other.restore({ topic: 't' })).rejects.toMatchObject(UNCONFIRMED);
+  await other.restore({ topic: 't', as: 'open', keepsAccessMode: true });
+  const root = await seed(other);
+  await other.restore({ topic: 't', as: 'closed', auth });
+  await other.run(root.grant({ user: '*', operation: 'Read', topic: 't' }));
+  await expect(other.restore({ topic: 't', auth })).rejects.toMatchObject(UNCONFIRMED);
+});
+
+test('an undelete under a name that more users could read needs a confirmation', async () => {
+  const { world, root, deny } = await withIntern();
+  const undelete = (options: object) => world.run(root.undeleteTopic('t', options));
+  await world.run(root.deleteTopic('t'));
+  await expect(undelete({ newName: 'old' })).rejects.toMatchObject({
+    ...UNCONFIRMED,
+    message: expect.stringContaining('User:intern could read old'),
+  });
+  await undelete({});
+  await world.run(root.deleteTopic('t'));
+  await deny('old');
+  await undelete({ newName: 'old' });
+  await world.run(root.deleteTopic('old'));
+  await world.run(root.undeleteTopic('old', { newName: 'open', force: true }));
 });

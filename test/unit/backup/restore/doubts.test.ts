@@ -107,7 +107,7 @@ test('an erased key is named though the newest backup lacks its marker', async (
   await world.run(world.admin.createEventStore('e'));
   const events = world.client.eventStore('e', { value: 'string' });
   await world.run(events.append('ann', ['x'], { expected: 'any' }));
-  const options = { topic: 'e', backup: (await world.backUp()).id };
+  const options = { topic: 'e', backup: (await world.backUp()).id, revives: true };
   await world.run(events.erase('ann'));
   await world.backUp();
   await world.run(world.admin.deleteTopic('e', { purge: true }));

@@ -137,7 +137,7 @@ test('the settings and jobs of an interrupted run do not outlast it', async () =
   expect(await drain(world, 'q')).toHaveLength(0);
 });
 
-test('an older backup warns of the keys that were erased since', async () => {
+test('an older backup warns of the erased keys that it revives', async () => {
   const world = await backupWorld();
   await world.run(world.admin.createEventStore('e'));
   const events = world.client.eventStore('e', { value: 'string' });
@@ -147,7 +147,7 @@ test('an older backup warns of the keys that were erased since', async () => {
   await world.backUp();
   const { plan } = await world.restore({ topic: 'e', as: 'new' });
   expect(plan).toMatchObject({ topics: [{ erasedKeys: 1 }], warnings: [] });
-  await world.restore({ topic: 'e', as: 'old', backup: id });
+  await world.restore({ topic: 'e', as: 'old', backup: id, revives: true });
   expect(world.warnings).toEqual([expect.stringContaining('gets back the events of 1 key')]);
 });
 
@@ -220,7 +220,7 @@ test('a deleted record is no job, and the plan warns if it comes back without be
 
 test.for([
   ['is in use', '1 key erased since: änn'],
-  ['is deleted', 'any key that was erased after the newest backup'],
+  ['is deleted', '1 key erased since: änn'],
   ['is purged', 'any key that was erased after the newest backup'],
 ])('a key was erased after the newest backup, and its store %s', async ([fate, warning]) => {
   const world = await backupWorld();
@@ -231,7 +231,7 @@ test.for([
   await world.run(events.erase('änn', { ifFinished: false }));
   if (fate !== 'is in use')
     await world.run(world.admin.deleteTopic('e', { purge: fate === 'is purged' }));
-  await world.restore({ topic: 'e', as: 'copy', isDryRun: true });
+  await world.restore({ topic: 'e', as: 'copy', isDryRun: true, revives: true });
   expect(world.warnings).toContainEqual(expect.stringContaining(warning));
 });
 

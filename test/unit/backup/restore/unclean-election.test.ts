@@ -72,7 +72,7 @@ test('a queue takes that progress along to another name, with a warning', async 
 });
 
 test.for(['the cluster', 'a newer backup'])(
-  'an erased key is named if %s has its marker at the offset of a lost event',
+  'an erased key stays erased if %s has its marker at the offset of a lost event',
   async (witness) => {
     const world = await threeNodes();
     const { run, admin } = world;
@@ -86,10 +86,11 @@ test.for(['the cluster', 'a newer backup'])(
       await world.backUp();
       await run(admin.deleteTopic('t', { purge: true }));
     }
-    expect(await warningsOf(world, { as: 'u', untilMs })).toMatch('erased since: ann');
-    const warnings = await warningsOf(world, { as: 'u', backup, isDryRun: false });
-    expect(await world.read('u')).toEqual(['0:ann=x', '1:bob=x']);
-    expect(warnings).toMatch('erased since: ann');
+    expect(await warningsOf(world, { as: 'u', untilMs, revives: true })).toMatch(
+      'erased since: ann',
+    );
+    await world.restore({ topic: 't', as: 'u', backup });
+    expect(await world.read('u')).toEqual(['1:bob=x', '2:ann=null']);
   },
 );
 

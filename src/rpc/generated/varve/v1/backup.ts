@@ -26,6 +26,7 @@ export interface LedPartition {
   readonly topicId: string;
   readonly partition: number;
   readonly leaderEpoch: number;
+  readonly mayBeDeleted?: boolean | undefined;
 }
 
 export interface HoldCommitsRequest {

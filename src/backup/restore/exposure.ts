@@ -1,0 +1,33 @@
+import { lossOfProtection, newReaders } from '../../access/new-readers.ts';
+import { varveErrorOf } from '../../client/errors.ts';
+import { unconfirmed } from '../../model/confirmation.ts';
+import type { Facts } from './inspect-target.ts';
+import { denialsIn, withAcls } from './saved-access.ts';
+
+/** Says who could read one restored topic, and could not read its original. */
+export function exposureOf({ options, selection, cluster, original }: Facts): string | undefined {
+  const [topic] = selection.topics;
+  // The restore of a whole cluster brings the mode and the ACLs along.
+  if (options.topic === undefined || topic === undefined) return undefined;
+  const wasEnforced = original.mode === 'enforce';
+  if (cluster.accessMode !== 'enforce')
+    return wasEnforced && !options.keepsAccessMode
+      ? `the original enforced rights, and this cluster has access.mode=${cluster.accessMode}, so anybody could read the restored records. First set access.mode=enforce here`
+      : undefined;
+  const { access } = cluster.image;
+  const saved = wasEnforced ? original.access : undefined;
+  // In its own cluster, a right that was granted since was meant for these records.
+  const isOwn = selection.manifest.clusterId === cluster.image.cluster?.clusterId;
+  const before = saved && (isOwn ? withAcls(access, denialsIn(saved)) : saved);
+  const [from, to] = [topic.backup.name, topic.name];
+  const readers = newReaders({ access: before ?? access, name: from }, { access, name: to });
+  return readers.length === 0 ? undefined : lossOfProtection(readers, from, to);
+}
+
+/** A dry run only warns. @throws VarveError POLICY_VIOLATION */
+export function checkExposure(facts: Facts): void {
+  const loss = facts.options.force || facts.options.isDryRun ? undefined : exposureOf(facts);
+  if (loss === undefined) return;
+  const { error, detail } = unconfirmed(loss);
+  throw varveErrorOf(error, detail);
+}

@@ -8,7 +8,7 @@
 # and the other variables into standby.env. With compose.secure.yaml, copy client/ca.crt into
 # $STANDBY, and add VARVE_USERNAME, VARVE_PASSWORD and VARVE_TLS_CA=/etc/varve/backup/ca.crt.
 #
-# To promote it, replace `up --wait` with: exec standby varve backup restore "$STANDBY_SOURCE"
+# To promote it, replace `up --wait` with: exec standby varve backup restore "$STANDBY_SOURCE" --promote
 services:
   standby:
     build:

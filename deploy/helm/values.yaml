@@ -156,7 +156,7 @@ backup:
       memory: 1Gi
 
 # Makes a new cluster the standby of another site. To promote it, run
-#   kubectl exec deploy/RELEASE-standby -- varve backup restore SOURCE
+#   kubectl exec deploy/RELEASE-standby -- varve backup restore SOURCE --promote
 # Then clear source, and set a new backup.destination. With access.enabled, give it the admin.password of the
 # other site, whose users arrive with the promotion.
 standby:

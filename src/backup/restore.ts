@@ -11,6 +11,7 @@ import type { RestoreOptions } from './restore/options.ts';
 import { type Plan, planRestore } from './restore/plan.ts';
 import { checkRights } from './restore/rights.ts';
 import { validate } from './restore/validate.ts';
+import type { StateDeps } from './restore/write-schedules.ts';
 import { keptBackup } from './standby/kept-archive.ts';
 import { checkUnfinished, promote } from './standby/promote.ts';
 import { refuseStandby } from './standby/rules.ts';
@@ -22,6 +23,8 @@ export interface Restored {
   readonly plan: Plan;
   /** The names of the topics that this run has opened. */
   readonly topics: readonly string[];
+  /** A text for each scheduled record that the cluster has refused. Any makes the restore fail. */
+  readonly leftOut: readonly string[];
 }
 
 /** @param onPlan gets the checked plan, before the first change */
@@ -37,11 +40,16 @@ export async function restoreBackup(
     for (const text of plan.warnings) deps.warn(text);
   };
   const { image } = await deps.cluster.snapshot();
+  if (options.promotes && image.standby === undefined) throw noStandby();
+  if (!options.promotes) refuseStandby(image);
+  const leftOut = new Set<string>();
+  const own: StateDeps = { ...deps, onLeftOut: (text) => void leftOut.add(text) };
   const { manifest, plan } =
     options.topic === undefined && image.standby !== undefined
-      ? await promote(deps, options, show)
-      : await restore(deps, image, options, show);
-  return { manifest, plan, topics: options.isDryRun ? [] : plan.topics.map(({ name }) => name) };
+      ? await promote(own, options, show)
+      : await restore(own, image, options, show);
+  const topics = options.isDryRun ? [] : plan.topics.map(({ name }) => name);
+  return { manifest, plan, topics, leftOut: [...leftOut] };
 }
 
 /** Promotes a standby with the files that it keeps itself. */
@@ -51,27 +59,28 @@ export async function promoteFromStandby(
   onPlan?: (plan: Plan) => Promise<void>,
 ): Promise<Restored> {
   const { image } = await deps.cluster.snapshot();
-  if (image.standby === undefined)
-    throw new BackupError(
-      'this cluster is no standby; connect to the standby, or give the source of the backups',
-    );
+  if (image.standby === undefined) throw noStandby();
   checkUnfinished(image.standby);
   const archive = await keptBackup(deps, image);
   const { backup } = image.standby;
   return await restoreBackup(
     { ...deps, archive },
-    { ...options, backup, isFromStandby: true },
+    { ...options, backup, isFromStandby: true, promotes: true },
     onPlan,
   );
 }
+
+const noStandby = (): Error =>
+  new BackupError(
+    'this cluster is no standby; connect to the standby, or restore from a SOURCE without --promote',
+  );
 
 async function restore(
   deps: BackupDeps,
   image: MetadataImage,
   options: RestoreOptions,
   onPlan: (plan: Plan) => Promise<void>,
-): Promise<Omit<Restored, 'topics'>> {
-  refuseStandby(image);
+): Promise<Pick<Restored, 'manifest' | 'plan'>> {
   const { clusterId } = image.cluster!;
   const holder = [clusterId, options.as ?? options.topic].join();
   return await whileReading(

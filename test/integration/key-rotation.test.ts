@@ -88,9 +88,13 @@ test('a standby whose site never got the new key is promoted with its last backu
   await finished(follower);
   const newer = await backUp('both');
 
-  expect(await command(restore)).toMatchObject(failure(`--backup ${id} promotes`));
-  expect(await command([...restore, '--backup', newer])).toMatchObject(failure('needs a key'));
-  expect(await command([...restore, '--backup', id])).toMatchObject({ code: 0 });
+  expect(await command([...restore, '--promote'])).toMatchObject(
+    failure(`--backup ${id} promotes`),
+  );
+  expect(await command([...restore, '--promote', '--backup', newer])).toMatchObject(
+    failure('needs a key'),
+  );
+  expect(await command([...restore, '--promote', '--backup', id])).toMatchObject({ code: 0 });
   await using reader = await standby.connect();
   expect(await valuesOf(reader, 't')).toEqual(['old']);
 });

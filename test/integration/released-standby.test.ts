@@ -54,7 +54,13 @@ test.for([
     await finishUpgrade(client);
     await finishUpgrade(sender);
     await backUpAndFollow('upgraded');
-    await standby.ask(1, 'backup', 'restore', source === 'itself' ? '--from-standby' : place);
+    await standby.ask(
+      1,
+      'backup',
+      'restore',
+      source === 'itself' ? '--from-standby' : place,
+      '--promote',
+    );
     await expectPromoted(client, level, ['applied', 'backed up', 'updated', 'upgraded']);
   },
 );
@@ -69,7 +75,7 @@ test.for([
   await standby.start(1);
   await standby.ask(1, 'tier', 'adopt');
   const from = source === 'itself' ? '--from-standby' : `${fixture.path}/followed`;
-  await standby.ask(1, 'backup', 'restore', from);
+  await standby.ask(1, 'backup', 'restore', from, '--promote');
   await using client = await standby.connect();
   await expectPromoted(client, level, [...news]);
 });

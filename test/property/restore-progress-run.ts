@@ -156,14 +156,17 @@ export class RestoreProgressRun {
     const random = this.#random;
     const backup = random.chance(0.4) ? random.pick(this.#backups) : undefined;
     const untilMs = random.chance(0.4) ? random.pick(this.#times) : undefined;
-    const mode = random.pick(['keep-progress', 'keep-progress', 'records-only', 'default']);
+    const mode = random.pick(['default', 'default', 'records-only', 'rewind']);
     const from = backup ? ` backup ${this.#backups.indexOf(backup)}` : '';
     const until = untilMs ? ` until ${this.#times.indexOf(untilMs)}` : '';
     this.#steps.push(purge ? 'purge' : 'delete');
     await run(admin.deleteTopic('t', { purge }));
     if (random.chance(0.2)) await this.#deployAgain();
     this.#steps.push(`restore ${mode}${from}${until}`);
-    const [keepsProgress, recordsOnly] = [mode === 'keep-progress', mode === 'records-only'];
+    const [keepsProgress, recordsOnly] = [
+      mode === 'rewind' ? false : undefined,
+      mode === 'records-only',
+    ];
     const { plan } = await restore({ topic: 't', backup, untilMs, keepsProgress, recordsOnly });
     const outcomes: Outcome[] = [];
     for (const [reader, work] of this.#work) {

@@ -24,16 +24,16 @@ test('restores repeat and skip no work without a warning', async ({ annotate }) 
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const restores = await RestoreProgressRun.draw(new SimulatedRandom(seed));
     for (const [index, { steps, warnings, outcomes }] of restores.entries()) {
-      const valid = warnings.filter((text) => index > 0 || !text.includes('was restored before'));
+      if (index === 0) expect(warnings.join()).not.toMatch('was restored before');
       const results = new Set<keyof typeof counts>();
       for (const { reader, wasPurged, ...harms } of outcomes) {
-        const named = valid.filter((text) => text.includes(reader));
+        const named = warnings.filter((text) => text.includes(reader));
         // Nothing is left that could name a group that only a purged topic knew.
         const isForgotten =
           reader === 'group g' &&
           wasPurged &&
           named.length === 0 &&
-          valid.some((text) => text.includes('may not know all groups'));
+          warnings.some((text) => text.includes('may not know all groups'));
         for (const kind of ['repeated', 'skipped'] as const) {
           const told = Math.max(
             0,

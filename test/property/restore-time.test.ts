@@ -69,8 +69,9 @@ test('a restore to a time gives what a reader saw, or warns', async () => {
       const as = `u${index}`;
       // The copy must not change before it is read.
       const configs = { 'cleanup.policy': 'delete' };
-      const { warnings } = (await restore({ topic: 't', as, untilMs: moment.untilMs, configs }))
-        .plan;
+      const { warnings } = (
+        await restore({ topic: 't', as, untilMs: moment.untilMs, configs, isStrict: false })
+      ).plan;
       let isExact = true;
       for (const at of run.starts.keys()) {
         const own = warnings.filter((text) => text.split(': ')[0]!.split(', ').includes(`t-${at}`));

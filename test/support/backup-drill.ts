@@ -34,8 +34,7 @@ export async function backupDrill({ store, variables }: Destination): Promise<vo
     const { code, stdout, stderr } = withoutWaits(await finished(start(verb, ...args, '--json')));
     assert.equal(code, 0, stderr);
     const result = JSON.parse(stdout);
-    const advice = `this is a new cluster, so its backups need another destination than ${store.location}`;
-    const warnings = verb === 'restore' ? [...result.plan.warnings, advice] : [];
+    const warnings = verb === 'restore' ? result.plan.warnings : [];
     assert.equal(stderr, warnings.map((text) => `warning: ${text}\n`).join(''));
     return result;
   };

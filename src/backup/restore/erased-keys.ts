@@ -1,24 +1,20 @@
 import { isDeepStrictEqual } from 'node:util';
-import { VarveError } from '../../client/errors.ts';
 import { Retry } from '../../client/retry.ts';
 import { mapLimited } from '../../env/concurrency.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { markersIn } from '../../records/erase-marker.ts';
 import { bytesOf, textOf } from '../../schedule/stored-records.ts';
 import type { Archive } from '../archive.ts';
-import { type Cluster, StaleError } from '../cluster.ts';
+import type { Cluster } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
 import { findMarkers, type Marker } from '../erasures.ts';
 import { chunksOf, type Manifest, type TopicBackup } from '../manifest.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { allChunksOf, type History, historyOf } from './history.ts';
 import { type ErasedSince, LaterErasures } from './later-erasures.ts';
-import { liveBatches, relativesOf } from './live-topics.ts';
+import { liveBatches, relativesOf, tryReading } from './live-topics.ts';
 import type { SelectedTopic, Selection } from './selection.ts';
 import type { UnreadFiles } from './unread-files.ts';
-
-/** A store that was just deleted opens its logs anew. This is for all its partitions together. */
-const LEADER_WAIT_MS = 3_000;
 
 export interface ErasedKeys {
   /** How many keys have a marker in the backup. The restore leaves out their events. */
@@ -112,19 +108,8 @@ export async function addLiveMarkers(
         for (const { key, ...marker } of markersIn(batch))
           markers.set(textOf(key), { ...marker, leaderEpoch: batch.leaderEpoch });
     };
-    while (!(await read().then(() => true, unlessOfCluster))) {
-      if (retry.waitedMs >= LEADER_WAIT_MS) {
-        isComplete = false;
-        break;
-      }
-      await retry.pause();
-    }
+    if (!(await tryReading(retry, read))) isComplete = false;
     later.add({ topicId, origins: restore?.origins ?? [] }, markers);
   }
   return isComplete;
-}
-
-function unlessOfCluster(error: unknown): false {
-  if (VarveError.is(error) || error instanceof StaleError) return false;
-  throw error;
 }

@@ -9,12 +9,13 @@ import { checkFiles } from '../file-check.ts';
 import type { Manifest } from '../manifest.ts';
 import { checkLevel, metadataOf } from './backup-metadata.ts';
 import { topicsLeft } from './capacity.ts';
+import { checkChoices } from './choices.ts';
 import { type ErasedKeys, findErased } from './erased-keys.ts';
-import { topicsOnceNamed } from './live-topics.ts';
+import { hasLostRecords, topicsOnceNamed } from './live-topics.ts';
 import { findLosses, type Loss } from './lost-earlier.ts';
 import { hasState, keepsName, type RestoreOptions } from './options.ts';
 import { inBackup, inCluster, type Progress, readProgress } from './progress.ts';
-import { divergenceWarnings, staleProgressWarnings } from './reused-offsets.ts';
+import { findDivergences, staleProgressWarnings } from './reused-offsets.ts';
 import { type SavedAccess, savedAccessOf } from './saved-access.ts';
 import { WaitingRecords } from './schedules.ts';
 import { selectTime } from './select-time.ts';
@@ -86,6 +87,7 @@ export async function inspect(
   const all = promotion?.selection ?? (await select(archive, ids, options));
   const selection = { ...all, topics: topicsLeft(image, all, options) };
   const { manifest, topics } = selection;
+  if (readsHistory) await checkChoices(archive, ids, selection, options, image);
   // Only the restore of a whole cluster writes the backup's metadata.
   if (topic === undefined) checkLevel(image, manifest);
   const state = manifest.topics.filter(
@@ -123,9 +125,19 @@ export async function inspect(
     : undefined;
   const metadata = metadataOf(manifest);
   const newest = options.revives ? undefined : await newestAfter(archive, manifest, unread);
+  const diverged = readsHistory
+    ? await findDivergences(archive, selection, options, unread)
+    : undefined;
+  // Progress in the records that took the offsets of lost ones would skip those.
+  const keepsProgress =
+    options.keepsProgress ??
+    (topic !== undefined &&
+      hasState(options) &&
+      !diverged?.hasLostSince &&
+      !(await hasLostRecords(cluster, image, topics[0]!)));
   return {
     basis: image,
-    options,
+    options: { ...options, keepsProgress },
     nowMs,
     selection,
     saved,
@@ -139,7 +151,9 @@ export async function inspect(
     erased: await findErased(deps, image, selection, unread),
     lostEarlier: isNewest && readsHistory ? await findLosses(ids, manifest, topic, unread) : [],
     reusedOffsets: [
-      ...(readsHistory ? await reuseWarnings(archive, selection, options, unread) : []),
+      ...(diverged?.warnings ?? []),
+      ...((readsHistory && (await deadLetterWarnings(archive, selection).catch(unread.note))) ||
+        []),
       ...(saved ? await staleProgressWarnings(archive, selection, saved, metadata, unread) : []),
     ],
     unreadFiles: unread.warnings(),
@@ -156,16 +170,6 @@ function select(
     ? selectNewest(archive, ids, options)
     : selectTime(archive, ids, { ...options, topic, untilMs });
 }
-
-const reuseWarnings = async (
-  archive: Archive,
-  selection: Selection,
-  options: RestoreOptions,
-  unread: UnreadFiles,
-): Promise<string[]> => [
-  ...(await divergenceWarnings(archive, selection, options, unread)),
-  ...((await deadLetterWarnings(archive, selection).catch(unread.note)) ?? []),
-];
 
 async function newestAfter(
   archive: Archive,

@@ -1,12 +1,16 @@
+import { VarveError } from '../../client/errors.ts';
+import { Retry } from '../../client/retry.ts';
 import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
-import type { Entry } from '../manifest.ts';
+import { chunksOf, type Entry } from '../manifest.ts';
 import type { SelectedTopic } from './selection.ts';
 
 const READ_BYTES = 4 * 1024 * 1024;
+/** A topic that was just deleted opens its logs anew. */
+const LEADER_WAIT_MS = 3_000;
 
 /** A topic of the cluster that has the records of a selected one, up to these offsets. */
 export interface Relative {
@@ -23,6 +27,9 @@ export const relativesOf = (image: MetadataImage, { backup, limits }: SelectedTo
     return { topic, ends };
   });
 
+/** A copy that was purged leaves no other trace than that some restore has completed. */
+export const mayHaveHadCopies = ({ restoreEpoch = 0 }: MetadataImage): boolean => restoreEpoch > 0;
+
 /** The topics that have a name, or had it at their deletion. */
 export const topicsOnceNamed = (image: MetadataImage, wanted: string | undefined): TopicImage[] =>
   [...image.topics.values()].filter(({ name, deletion }) => (deletion?.name ?? name) === wanted);
@@ -35,17 +42,13 @@ export const topicsOnceNamed = (image: MetadataImage, wanted: string | undefined
  */
 export async function* liveBatches(
   cluster: Cluster,
-  { name, topicId, partitions, deletion }: TopicImage,
+  topic: TopicImage,
   partition: number,
   from = 0,
   copied?: Entry,
 ): AsyncIterable<BatchView> {
-  const { leader, leaderEpoch } = partitions[partition]!;
-  if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);
-  const place = { topicId, partition, leaderEpoch, ...(deletion && { mayBeDeleted: true }) };
-  const query = { partitions: [{ place, copiedTo: copied?.to ?? 0 }], cutId: '' };
-  const ends = await cluster.call(leader, backupMethods.findEnds, query);
-  const { startOffset, endOffset, open, copiedEpoch } = ends.partitions[0]!;
+  const { leader, place, end } = await findEnd(cluster, topic, partition, copied);
+  const { startOffset, endOffset, open, copiedEpoch } = end;
   const first = copied === undefined || copied.lastEpoch === copiedEpoch ? from : 0;
   const opened = new Map(open.map((each) => [each.producerId, each.firstOffset]));
   for (let fromOffset = Math.max(first, startOffset); fromOffset < endOffset; ) {
@@ -54,6 +57,57 @@ export async function* liveBatches(
     for (const batch of splitBatches(batches)) {
       if (batch.baseOffset < (opened.get(batch.producerId) ?? endOffset)) yield batch;
       fromOffset = batch.nextOffset;
+    }
+  }
+}
+
+async function findEnd(
+  cluster: Cluster,
+  { name, topicId, partitions, deletion }: TopicImage,
+  partition: number,
+  copied: Entry | undefined,
+) {
+  const { leader, leaderEpoch } = partitions[partition]!;
+  if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);
+  const place = { topicId, partition, leaderEpoch, ...(deletion && { mayBeDeleted: true }) };
+  const query = { partitions: [{ place, copiedTo: copied?.to ?? 0 }], cutId: '' };
+  const { partitions: ends } = await cluster.call(leader, backupMethods.findEnds, query);
+  return { leader, place, end: ends[0]! };
+}
+
+/** Whether the deleted original has given offsets of the selected records to others. */
+export async function hasLostRecords(
+  cluster: Cluster,
+  image: MetadataImage,
+  { backup, histories }: SelectedTopic,
+): Promise<boolean> {
+  const topic = image.topics.get(backup.topicId);
+  if (topic?.deletion === undefined) return false;
+  const retry = new Retry(cluster.env, { signal: cluster.signal });
+  let hasLost = false;
+  for (const [partition, history] of histories.entries()) {
+    const last = chunksOf(history).at(-1);
+    if (last === undefined) continue;
+    await tryReading(retry, async () => {
+      const { end } = await findEnd(cluster, topic, partition, last);
+      hasLost ||= last.to > end.startOffset && end.copiedEpoch !== last.lastEpoch;
+    });
+  }
+  return hasLost;
+}
+
+/**
+ * False if the cluster cannot serve the read, which may be the reason for the restore. Reads that
+ * share `retry` share one short wait.
+ */
+export async function tryReading(retry: Retry, read: () => Promise<void>): Promise<boolean> {
+  for (; ; await retry.pause()) {
+    try {
+      await read();
+      return true;
+    } catch (error) {
+      if (!(VarveError.is(error) || error instanceof StaleError)) throw error;
+      if (retry.waitedMs >= LEADER_WAIT_MS) return false;
     }
   }
 }

@@ -11,14 +11,20 @@ export interface RestoreOptions {
   readonly as?: string | undefined;
   /** With `topic`: restores it as it was at this time. */
   readonly untilMs?: number | undefined;
-  /** With `untilMs`: each partition ends before its first later record, whatever follows that. */
+  /**
+   * With `untilMs`: each partition ends before its first later record, whatever follows that. It
+   * must be given if it makes a difference.
+   */
   readonly isStrict?: boolean | undefined;
   /** Settings for the restored topics, in place of those that they had. */
   readonly configs?: Readonly<Record<string, string>> | undefined;
   readonly replicationFactor?: number | undefined;
   /** Leaves out the offsets of groups and scheduled records, and the progress of new queues. */
   readonly recordsOnly?: boolean | undefined;
-  /** With `topic`: groups and queues stay as far as they have come in the deleted topic. */
+  /**
+   * With `topic`: groups and queues stay as far as they have come in the deleted topic. That is the
+   * default, unless that topic has lost records of the backup.
+   */
   readonly keepsProgress?: boolean | undefined;
   /** Leaves `access.mode` as the cluster has it. */
   readonly keepsAccessMode?: boolean | undefined;

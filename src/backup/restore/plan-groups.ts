@@ -2,7 +2,7 @@ import type { GroupOffsets } from '../../group/group-state.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { counted } from '../../model/quantities.ts';
 import type { Facts, Warn } from './inspect-target.ts';
-import { relativesOf, topicsOnceNamed } from './live-topics.ts';
+import { mayHaveHadCopies, relativesOf, topicsOnceNamed } from './live-topics.ts';
 import { hasState, keepsName } from './options.ts';
 import { offsetsBetween, type SelectedTopic } from './selection.ts';
 
@@ -45,7 +45,8 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
   }
   const ifRestored = `if ${options.topic} was restored before, `;
   // A purge takes the offsets with it, so nothing is left that could name those groups.
-  if (options.topic !== undefined && keepsName(options))
+  const hadCopies = mayHaveHadCopies(cluster.image);
+  if (options.topic !== undefined && keepsName(options) && (inCluster.size === 0 || hadCopies))
     warn(
       `${inCluster.size > 0 ? ifRestored : ''}the cluster may not know all groups of ${options.topic}; one that this plan does not name reads the restored records again or skips them, as its programs say`,
     );
@@ -113,7 +114,7 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
     const lag = lagOf(chosen);
     // Offsets prove that records were read, but never that they were not read in another copy.
     const gets = `group ${group} gets up to ${counted(lag, 'record')} that it may have read`;
-    if (lag > 0)
+    if (lag > 0 && (now.size === 0 || hadCopies))
       warn(now.size === 0 ? `${gets} after the backup` : `${ifRestored}${gets} in another copy`);
     return { group, progress: isKept ? 'cluster' : 'backup', offsets, lag, staleOffsets };
   });

@@ -5,7 +5,7 @@ import { counted } from '../../model/quantities.ts';
 import { type Chunk, decodeJobs, encodeJobs, type Job } from '../../queue/job-chunks.ts';
 import type { QueueStates } from '../../queue/state-shard.ts';
 import type { Facts, Warn } from './inspect-target.ts';
-import { type Relative, relativesOf } from './live-topics.ts';
+import { mayHaveHadCopies, type Relative, relativesOf } from './live-topics.ts';
 import { hasState, keepsName } from './options.ts';
 import { offsetsBetween, recordsOf, type SelectedTopic } from './selection.ts';
 
@@ -161,7 +161,7 @@ function choose(
     }
     // Progress proves that jobs were finished, but never that they were not in another copy.
     const gets = `${subject} gets up to ${jobs(chosen.jobs, chosen)} that it may have finished`;
-    if (chosen.jobs > 0)
+    if (chosen.jobs > 0 && (!isKnown || mayHaveHadCopies(facts.cluster.image)))
       warn(
         isKnown
           ? `if ${topic.backup.name} was restored before, ${gets} in another copy`

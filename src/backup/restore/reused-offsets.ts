@@ -17,30 +17,34 @@ import type { UnreadFiles } from './unread-files.ts';
  * After an unclean election an offset means different records in two backups. Whatever keeps an
  * offset may then mean the other record, so each restore of such a partition gets a warning.
  */
-export async function divergenceWarnings(
+export async function findDivergences(
   archive: Archive,
   { manifest, topics, around }: Selection,
   options: RestoreOptions,
   unread: UnreadFiles,
-): Promise<string[]> {
+): Promise<{ readonly warnings: string[]; readonly hasLostSince: boolean }> {
   const scheduled = hasState(options) ? topicNamed(manifest, SCHEDULED_TOPIC) : undefined;
   const wanted = new Set([scheduled?.topicId, ...topics.map(({ backup }) => backup.topicId)]);
   const sources = [manifest, around?.before, around?.after].flatMap((each) => each?.id ?? []);
   const ids = new Set([...sources, ...(await archive.ids()).slice(-MAX_BACKUPS)]);
   const later = new Map<string, TopicBackup>();
   const warnings: string[] = [];
+  let hasLostSince = false;
   for await (const { id, topics: older } of unread.readableManifests([...ids].sort().reverse())) {
     const names: string[] = [];
     for (const topic of older.filter(({ topicId }) => wanted.has(topicId))) {
-      names.push(...(await divergedIn(archive, topic, later.get(topic.topicId), unread)));
+      const diverged = await divergedIn(archive, topic, later.get(topic.topicId), unread);
+      const isSince = topic.name !== SCHEDULED_TOPIC && id >= (around?.after ?? manifest).id;
+      hasLostSince ||= isSince && diverged.length > 0;
+      names.push(...diverged);
       later.set(topic.topicId, topic);
     }
     if (names.length > 0)
       warnings.push(
-        `${nameList(names)}: the log lost records after backup ${id}, and a restore has either those or the ones that took their offsets, so groups, queues and projections may skip records, and erasures may be undone; --backup ${id} without --keep-progress gives the state before the loss, and "varve queue reset" hands out skipped jobs`,
+        `${nameList(names)}: the log lost records after backup ${id}, and a restore has either those or the ones that took their offsets, so groups, queues and projections may skip records; --backup ${id} gives the state before the loss, and "varve queue reset" hands out skipped jobs`,
       );
   }
-  return warnings;
+  return { warnings, hasLostSince };
 }
 
 async function divergedIn(

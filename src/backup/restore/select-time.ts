@@ -149,7 +149,8 @@ async function topicAt(
       `backup ${manifest.id} shows ${utcText(manifest.timeMs)}, so it lacks what was written to ${topic} from then until that time`,
     );
   const topics = [{ backup: { ...newest, configs }, name, histories, limits }];
-  return { manifest, topics, around, warnings };
+  const laterKept = partitions.reduce((sum, { end }) => sum + end.laterKept, 0);
+  return { manifest, topics, around, laterKept, warnings };
 }
 
 /** From an open transaction on, records come from the newest backup, which may have lost some. */
@@ -243,8 +244,7 @@ function* doubtsOf(
   const doubts: [(partition: PartitionAt, at: number) => number, (records: string) => string][] = [
     [
       ({ end }) => end.laterKept,
-      (records) =>
-        `the restore keeps ${records} with a later timestamp, as from a fast clock; --strict ends a partition before the first of them`,
+      (records) => `the restore keeps ${records} with a later timestamp, as from a fast clock`,
     ],
     [
       ({ end }) => end.earlierLeftOut,

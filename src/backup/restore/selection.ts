@@ -30,6 +30,8 @@ export interface Selection {
   readonly topics: readonly SelectedTopic[];
   /** Only for a restore to a time. */
   readonly around?: Around;
+  /** Likewise. How many of the restored records have a later timestamp. */
+  readonly laterKept?: number;
   readonly warnings: readonly string[];
 }
 

@@ -17,9 +17,14 @@ const REQUEST_ITEMS = 2_000;
 /** The original would have kept postponing such a record. */
 const NOT_TAKEN = ['MESSAGE_TOO_LARGE', 'INVALID_RECORD'];
 
+export interface StateDeps extends BackupDeps {
+  /** Learns of each scheduled record that the cluster refuses. */
+  readonly onLeftOut?: (text: string) => void;
+}
+
 /** Nothing is delivered to the topic yet, so a second run replaces the same ids. */
 export async function writeSchedules(
-  deps: BackupDeps,
+  deps: StateDeps,
   target: Target,
   entries: readonly ScheduleEntry[],
   restoreEpoch: number,
@@ -43,7 +48,7 @@ function* inRequests(entries: readonly ScheduleEntry[]): Iterable<ScheduleEntry[
 }
 
 async function send(
-  { cluster, warn }: BackupDeps,
+  { cluster, onLeftOut }: StateDeps,
   { name: topic, topicId }: Target,
   all: readonly ScheduleEntry[],
   restoreEpoch: number,
@@ -59,7 +64,7 @@ async function send(
       return response.refusals;
     });
     for (const { index, error } of refusals)
-      warn(`scheduled record ${sent[index]!.id} of ${topic} is left out: ${error!.message}`);
+      onLeftOut?.(`scheduled record ${sent[index]!.id} of ${topic} is left out: ${error!.message}`);
     const refused = new Set(refusals.map(({ index }) => index));
     // A shard stores all entries of a request or none.
     entries = refused.size === 0 ? [] : sent.filter((_, at) => !refused.has(at));

@@ -11,12 +11,12 @@ import type { Manifest } from '../manifest.ts';
 
 const LEAST_MAX_AGE_MS = 5 * 60_000;
 
-/** Any other restore would take over the standby's topics, or advise deleting them. */
+/** A promotion is for good, and any other restore would take over the standby's topics. */
 export function refuseStandby(image: MetadataImage): void {
   if (activeStandby(image) !== undefined)
     throw new VarveError(
       'POLICY_VIOLATION',
-      'this cluster is a standby; promote it first, with "varve backup restore" without --topic, or restore into another cluster',
+      'this cluster is a standby; "varve backup restore SOURCE" keeps it one with --follow, and opens it for good with --promote. Any other restore must wait for that, or go to another cluster',
     );
 }
 

@@ -14,7 +14,7 @@ A backup has all records, and the hashes of passwords. Only --key-file encrypts 
 const RESTORE_HELP = `
 The command prints its plan, and warns of each loss and repeat, before it changes anything.
 Topics refuse all clients until they are whole. After an interruption, run the same command again.
-A topic that keeps its name gets back its groups' offsets, its queues' progress and its scheduled records.
+Under its own name, a topic's groups and queues go on where they were, and its scheduled records come back.
 
 Examples:
   varve backup restore /mnt/backups
@@ -132,17 +132,30 @@ export function addBackup(program: Command, context: CommandContext): void {
       ).conflicts(['follow', 'backup', 'topic']),
     )
     .addOption(
-      new Option(
-        '--follow',
-        'keep the cluster as a standby until stopped; a run without it promotes',
-      ).conflicts(['backup', 'topic', 'recordsOnly', 'dryRun', 'keepAccessMode', 'revive']),
+      new Option('--promote', 'open a standby to clients, for good').conflicts(['follow', 'topic']),
+    )
+    .addOption(
+      new Option('--follow', 'keep the cluster as a standby until stopped').conflicts([
+        'backup',
+        'topic',
+        'recordsOnly',
+        'dryRun',
+        'keepAccessMode',
+        'revive',
+      ]),
     )
     .option('--backup <ID>', 'which backup (default: the newest)', someText)
     .option('--topic <TOPIC>', 'only this topic; the cluster may be in use', oneTopic)
     .option('--as <NAME>', 'with --topic: its new name', someText)
     .option('--until <TIME>', 'with --topic: as it was at this time', time)
     .option('--strict', 'with --until: end each partition before its first later timestamp')
-    .option('--keep-progress', 'with --topic: groups and queues stay as far as they are now')
+    .option('--no-strict', 'with --until: keep later timestamps that lie among earlier ones')
+    .option('--keep-progress', 'with --topic: groups and queues stay where they are (the default)')
+    .addOption(
+      new Option('--rewind', 'with --topic: groups and queues go back to the backup').conflicts(
+        'keepProgress',
+      ),
+    )
     .option('--config <KEY=VALUE>', 'a setting for the restored topics; repeatable', addKeyValue)
     .option(
       '--replication-factor <N>',

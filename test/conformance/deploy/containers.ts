@@ -183,7 +183,10 @@ async function followAndPromote(
   await run.ready(async () =>
     match(await executeLine(line(['varve', 'cluster', 'health'])), /this is a standby/),
   );
-  match(await executeLine(line(command.filter((word) => word !== '--follow'))), /is promoted/);
+  match(
+    await executeLine(line(command.map((word) => (word === '--follow' ? '--promote' : word)))),
+    /is promoted/,
+  );
   strictEqual(await run.stop(), 0);
 }
 

@@ -67,7 +67,9 @@ export async function lostSiteDrill(
 
   const cluster = standby ?? (await startSite());
   const beganMs = Date.now();
-  const { plan }: { plan: Plan } = JSON.parse(await succeeded(backup('restore', cluster)));
+  const { plan }: { plan: Plan } = JSON.parse(
+    await succeeded(backup('restore', cluster, ...(standby ? ['--promote'] : []))),
+  );
   const restoreMs = Date.now() - beganMs;
   assert.equal(plan.promotion !== undefined, standby !== undefined);
   const kept = plan.topics.find(({ name }) => name === 'flights')!.records;

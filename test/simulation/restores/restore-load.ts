@@ -122,6 +122,13 @@ export class RestoreLoad implements ClusterLoad {
     await traffic.work(NEW_QUEUE, company.pause(300));
   }
 
+  /** A loose backup may have to be named. */
+  async #drawCluster(): Promise<RestoreOptions> {
+    const newest = (await this.#operator.ids()).at(-1)!;
+    const isLoose = this.#ledger.backups.get(newest)?.isLoose ?? true;
+    return { ...(isLoose && { backup: newest }), ...(await this.#drawSource(false)) };
+  }
+
   async #drawSource(isToTime: boolean): Promise<RestoreOptions> {
     const { random } = this.#company;
     const { sentMs } = random.pick([...this.#ledger.records.values()]);
@@ -161,13 +168,18 @@ export class RestoreLoad implements ClusterLoad {
       (client) => client.admin().deleteTopic(ORDERS, { purge }),
       ...UNKNOWN,
     );
-    const flags = random.pick([{}, {}, { keepsProgress: true }, { recordsOnly: true }]);
+    const flags = random.pick([
+      {},
+      { keepsProgress: false },
+      { keepsProgress: false },
+      { recordsOnly: true },
+    ]);
     const options = { ...(await this.#drawSource(random.chance(0.5))), ...flags, topic: ORDERS };
     if (random.chance(0.3)) void crashSoon(company);
     const topic = await this.#operator.restore(world.scene, options, !purge);
     await using second = this.#standby ?? (await startSecondCluster(company));
     const cluster = await this.#operator.restore(second, {
-      ...(this.#standby ? {} : await this.#drawSource(false)),
+      ...(this.#standby ? { promotes: true } : await this.#drawCluster()),
       recordsOnly: random.chance(0.15),
     });
     if (cluster.plan.promotion) company.count('promoted standbys');

@@ -35,7 +35,7 @@ export async function checkGroup(outcome: Outcome, found: Found): Promise<void> 
   const { company, client, ledger, options, plan, hasOriginal } = outcome;
   const offsets = await responseOf(company, () => groupOffsets(client));
   const planned = plan.groups.find(({ group }) => group === GROUP)?.offsets;
-  const restored = options.keepsProgress && hasOriginal ? NOW : found.span;
+  const restored = options.keepsProgress !== false && hasOriginal ? NOW : found.span;
   for (let partition = 0; partition < PARTITIONS[ORDERS]; partition++) {
     const { end } = rangeOf(outcome, { topic: ORDERS, partition });
     const at = (span: Span) =>
@@ -121,7 +121,7 @@ export async function checkSchedules(outcome: Outcome, found: Found): Promise<vo
 function progressOf({ options, hasOriginal }: Outcome, queue: string) {
   if (options.topic === undefined) return options.recordsOnly ? 'start' : 'backup';
   if (queue === NEW_QUEUE) return hasOriginal ? 'cluster' : 'end';
-  return hasOriginal && (options.keepsProgress || options.recordsOnly) ? 'cluster' : 'backup';
+  return hasOriginal && options.keepsProgress !== false ? 'cluster' : 'backup';
 }
 
 /** All jobs that were put off must be due by now. */

@@ -115,10 +115,17 @@ export async function backupWorld(
         const deps = depsOf(own, rate);
         return { ...(await createBackup(deps, full)), copied: deps.transfer.doneBytes };
       }, auth),
+    /** Promotes a standby, unless the options say otherwise. */
     restore: ({ auth, ...wanted }: RestoreOptions & { auth?: object } = {}) =>
       command(async (own) => {
         const deps = depsOf(own);
-        return { ...(await restoreBackup(deps, wanted)), copied: deps.transfer.doneBytes };
+        const { standby } =
+          world.cluster.servers.node(1).server?.broker.services.replicas.image ?? {};
+        const promotes = standby !== undefined && wanted.topic === undefined;
+        return {
+          ...(await restoreBackup(deps, { promotes, ...wanted })),
+          copied: deps.transfer.doneBytes,
+        };
       }, auth),
     prune: ({ keep = 1, keepMs = 0, isDryRun = false } = {}) =>
       run(

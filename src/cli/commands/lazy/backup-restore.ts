@@ -31,6 +31,8 @@ export interface RestoreOptions extends Options, ConnectionOptions {
   readonly recordsOnly?: boolean;
   readonly keepAccessMode?: boolean;
   readonly keepProgress?: boolean;
+  readonly rewind?: boolean;
+  readonly promote?: boolean;
   readonly strict?: boolean;
   readonly revive?: boolean;
   readonly yes?: boolean;
@@ -43,7 +45,7 @@ export const INTERRUPTED =
 const REMINDER_MS = 3_600_000;
 
 /** `varve backup restore` */
-export function restore(
+export async function restore(
   place: string | undefined,
   options: RestoreOptions,
   context: CommandContext,
@@ -51,7 +53,7 @@ export function restore(
   checkFlags(options);
   if (place === undefined && !options.fromStandby)
     throw new CommandError(ExitCode.usage, "missing required argument 'SOURCE'");
-  if (options.follow) return follow(place!, options, context);
+  if (options.follow) return await follow(place!, options, context);
   const { topic, as, dryRun = false } = options;
   const wanted = {
     ...options,
@@ -59,10 +61,12 @@ export function restore(
     isStrict: options.strict,
     configs: options.config,
     keepsAccessMode: options.keepAccessMode,
-    keepsProgress: options.keepProgress,
+    keepsProgress: options.rewind ? false : options.keepProgress,
+    promotes: options.promote,
     revives: options.revive,
     isDryRun: dryRun,
   };
+  let leftOut: readonly string[] = [];
   const run = async (
     deps: Omit<BackupDeps, 'archive'>,
     start: (show: (plan: Plan) => Promise<void>) => Promise<Restored>,
@@ -73,26 +77,25 @@ export function restore(
       if (context.errors.isTerminal) context.errors.tell('\r\u001b[K');
       if (!options.json) await context.output.write(planText(plan, context.env.clock.wallMs()));
     };
-    const { manifest, topics, plan } = await start(show).catch((error: unknown) => {
+    const restored = await start(show).catch((error: unknown) => {
       if (hasBegun && context.signal.aborted) deps.warn(INTERRUPTED);
       return explainDamage(error);
     });
+    const { manifest, topics, plan } = restored;
+    leftOut = restored.leftOut;
+    for (const text of leftOut) deps.warn(text);
     const { id, timeMs } = manifest;
     const copiedBytes = deps.transfer.doneBytes;
-    const json = { id, timeMs, topics, copiedBytes, dryRun, plan };
+    const json = { id, timeMs, topics, copiedBytes, dryRun, plan, leftOut };
     if (dryRun) return { json, text: 'this was a dry run, and nothing is changed\n' };
     const what = topic === undefined ? 'the cluster' : `topic ${as ?? topic}`;
-    if (topic === undefined)
-      deps.warn(
-        `this is a new cluster, so its backups need another destination than ${place ?? 'the lost one'}`,
-      );
     const asOf = new Date(plan.asOfMs).toISOString();
     return {
       json,
       text: `${what} is ${plan.promotion ? 'promoted with' : 'restored from'} backup ${id}, as of ${asOf}: ${counted(topics.length, 'topic')}; this run copied ${formatBytes(copiedBytes)}\n`,
     };
   };
-  return options.fromStandby
+  await (options.fromStandby
     ? withoutArchive(options, context, (deps) =>
         run(deps, (show) => promoteFromStandby(deps, wanted, show)),
       )
@@ -100,7 +103,12 @@ export function restore(
         withCluster(place!, options, context, (deps) =>
           run(deps, (show) => restoreBackup(deps, { ...wanted, force }, show)),
         ),
-      );
+      ));
+  if (leftOut.length > 0)
+    throw new CommandError(
+      ExitCode.failure,
+      `the restore is complete but for ${counted(leftOut.length, 'scheduled record')}, which the cluster has refused; schedule that work again`,
+    );
 }
 
 function follow(place: string, options: RestoreOptions, context: CommandContext): Promise<void> {
@@ -121,13 +129,17 @@ function follow(place: string, options: RestoreOptions, context: CommandContext)
   });
 }
 
-function checkFlags({ topic, as, until, strict, keepProgress, recordsOnly }: RestoreOptions): void {
+function checkFlags(options: RestoreOptions): void {
+  const { topic, as, until, strict, keepProgress, rewind, recordsOnly } = options;
   const usage = (text: string) => new CommandError(ExitCode.usage, text);
   if (topic === undefined && (as ?? until) !== undefined)
     throw usage('--as and --until need --topic; --backup takes a whole cluster to an earlier time');
-  if (strict && until === undefined) throw usage('--strict needs --until');
-  if (keepProgress && (topic === undefined || (as ?? topic) !== topic || recordsOnly))
-    throw usage('--keep-progress needs --topic, without --as and --records-only');
+  if (strict !== undefined && until === undefined)
+    throw usage(`--${strict ? '' : 'no-'}strict needs --until`);
+  if ((keepProgress || rewind) && (topic === undefined || (as ?? topic) !== topic || recordsOnly))
+    throw usage(
+      `--${rewind ? 'rewind' : 'keep-progress'} needs --topic, without --as and --records-only`,
+    );
 }
 
 function explainDamage(error: unknown): never {

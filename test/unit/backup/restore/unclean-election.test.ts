@@ -63,6 +63,14 @@ test('the plan warns of progress in the successors of lost records, and names a 
   expect(await offsetsOf(world, 'g')).toEqual([1]);
 });
 
+test('a restore rewinds if the deleted topic has lost records that no later backup shows', async () => {
+  const { world, backup } = await passedOver(['t']);
+  for (const id of await world.archive.ids())
+    if (id > backup) await world.store.remove(manifestName(id));
+  await world.restore({ topic: 't' });
+  expect(await drain(world, 'q')).toEqual(['x#1']);
+});
+
 test('a queue takes that progress along to another name, with a warning', async () => {
   const { world, untilMs } = await passedOver(['t', 'u']);
   const warnings = await warningsOf(world, { as: 'u', untilMs, isDryRun: false });

@@ -25,9 +25,9 @@ test('a promotion completes after other commands at any step', { timeout: 300_00
     await original.backUp();
     isLast = await kill(calls);
     await expect(standby.backUp()).rejects.toThrow('is a standby');
-    await expect(standby.restore({ topic: 't', as: 'u' })).rejects.toThrow('promote it first');
+    await expect(standby.restore({ topic: 't', as: 'u' })).rejects.toThrow('--promote');
     const fromBucket = restoreBucket({ ...standby.depsOf(standby.client), store }, {});
-    await expect(standby.run(fromBucket)).rejects.toThrow('promote it first');
+    await expect(standby.run(fromBucket)).rejects.toThrow('--promote');
     await standby.restore({ isDryRun: true });
     await original.backUp();
     await follow();

@@ -93,7 +93,7 @@ test.for(['promotion', 'restore'].flatMap((kind) => FATES.map((fate) => [kind, f
     for (;;) {
       const standby = await (isPromotion ? standbyOf(original) : original.another({ seed: 2 }));
       const { run, admin, producer } = standby;
-      const paused = await pauseRestore(standby, first + methods.length);
+      const paused = await pauseRestore(standby, first + methods.length, { promotes: isPromotion });
       if (paused === undefined) break;
       const where = `request ${methods.push(paused.method)}, ${paused.method}`;
       await standby.restore();

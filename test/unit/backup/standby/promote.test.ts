@@ -194,7 +194,7 @@ test('a promotion that wakes after another has ended brings back no deleted user
   const deps = standby.depsOf(standby.client);
   const held = Promise.withResolvers<void>();
   beforeCalls(deps.cluster, ({ path }) => path.endsWith('RestoreMetadata') && held.promise);
-  const paused = restoreBackup(deps, {});
+  const paused = restoreBackup(deps, { promotes: true });
   await standby.pass(2_000);
   await standby.restore();
   await standby.run(standby.admin.deleteUser('dismissed'));

@@ -105,7 +105,7 @@ test.for(['NoteBackup', 'RestoreJobs', 'Schedule'])(
       return held.promise;
     };
     beforeCalls(deps.cluster, hang);
-    const hung = restoreBackup(deps, {}).catch(({ message }) => message);
+    const hung = restoreBackup(deps, { promotes: true }).catch(({ message }) => message);
     await run(reached.promise);
     await standby.restore();
     await run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
@@ -150,7 +150,10 @@ async function paused(standby: BackupWorld, where: string, options: RestoreOptio
     await held.promise;
   };
   beforeCalls(deps.cluster, ({ path }) => pass(path));
-  const ended = restoreBackup(deps, options, () => pass('plan')).then(() => 'promoted', String);
+  const ended = restoreBackup(deps, { ...options, promotes: true }, () => pass('plan')).then(
+    () => 'promoted',
+    String,
+  );
   await standby.run(reached.promise);
   return () => {
     held.resolve();

@@ -111,7 +111,9 @@ test('a promotion whose plan takes longer than a backup stops the follower', asy
     await store.put(...later.shift()!);
     await delay(6_000, standby.env.timers);
   };
-  const { topics } = await standby.run(restoreBackup(standby.depsOf(standby.client), {}, slowly));
+  const { topics } = await standby.run(
+    restoreBackup(standby.depsOf(standby.client), { promotes: true }, slowly),
+  );
   expect([topics, await standby.run(follower.ended)]).toEqual([['t'], 'promoted']);
 });
 

@@ -108,7 +108,7 @@ test('no other restore takes over the topics of an interrupted promotion', async
   await kill(Number.POSITIVE_INFINITY);
   const { cluster } = standby.depsOf(standby.client);
   const topicIds = topicsOf(standby).map(({ topicId }) => topicId);
-  await expect(standby.restore({ topic: 't' })).rejects.toThrow('promote it first');
+  await expect(standby.restore({ topic: 't' })).rejects.toThrow('--promote');
   await expect(
     standby.run(cluster.callAny(backupMethods.finishRestore, { topicIds })),
   ).rejects.toThrow('only its promotion');

@@ -61,7 +61,7 @@ test('a store that stays closed for weeks uploads, evicts, and erases from its b
   expect(original.objectsWith('SECRET')).toEqual([]);
   expect(standby.objectsWith('SECRET')).toEqual([]);
 
-  await standby.run(restoreBackup(depsOf(standby), {}));
+  await standby.run(restoreBackup(depsOf(standby), { promotes: true }));
   const promoted = standby.client.eventStore('s', strings);
   await standby.run(promoted.append('kept', ['new'], { expected: 39 }));
   expect(await standby.run(Array.fromAsync(promoted.read('kept')))).toHaveLength(21);
@@ -82,7 +82,7 @@ test('the bucket follows the log start, and both buckets restore after the promo
   original.servers.scheduler.skippedMs += WEEK_MS;
   await original.pass(5_000);
 
-  await standby.run(restoreBackup(depsOf(standby), {}));
+  await standby.run(restoreBackup(depsOf(standby), { promotes: true }));
   expect(await standby.run(standby.replay())).toEqual(numbers(45, 80));
   await standby.pass(5_000);
   for (const [from, to, end] of [
@@ -104,7 +104,9 @@ test('a promotion keeps the evicted records of an excluded topic', async () => {
   await syncAndPassWeek();
   expect(standby.replica(1, 't').log.localStartOffset).toBeGreaterThan(0);
   await original.run(createBackup({ ...depsOf(original), excluded: ['t'] }));
-  await standby.run(restoreBackup(depsOf(standby), { configs: { 'retention.ms': '1000' } }));
+  await standby.run(
+    restoreBackup(depsOf(standby), { promotes: true, configs: { 'retention.ms': '1000' } }),
+  );
   await standby.pass(2 * SWEPT_MS);
   const names = (await standby.run(standby.admin.listTopics())).map(({ name }) => name);
   const topics = names.filter((name) => name.startsWith('t.standby'));

@@ -85,7 +85,9 @@ export async function twoSites(options: ClusterOptions = {}, ofStandby: ClusterO
       beforeCalls(deps.cluster, (_, request) => {
         if (calls-- <= 0 || request.standby?.isPromoted) throw killed;
       });
-      await standby.run(restoreBackup(deps, own)).catch((error) => expect(error).toBe(killed));
+      await standby
+        .run(restoreBackup(deps, { ...own, promotes: true }))
+        .catch((error) => expect(error).toBe(killed));
       return calls >= 0;
     },
     /** Backs up and follows. */

@@ -187,7 +187,7 @@ async function interruptPromotion(standby: BackupWorld): Promise<void> {
   beforeCalls(deps.cluster, ({ path }) => {
     if (path.endsWith('RestoreJobs')) throw new Error('killed');
   });
-  await expect(standby.run(restoreBackup(deps, {}))).rejects.toThrow('killed');
+  await expect(standby.run(restoreBackup(deps, { promotes: true }))).rejects.toThrow('killed');
 }
 
 test('a standby refuses to alter a topic, except for the settings of its replicas', async () => {

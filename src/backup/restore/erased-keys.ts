@@ -12,7 +12,7 @@ import { chunksOf, type Manifest, type TopicBackup } from '../manifest.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { allChunksOf, type History, historyOf } from './history.ts';
 import { type ErasedSince, LaterErasures } from './later-erasures.ts';
-import { liveBatches, relativesOf, tryReading } from './live-topics.ts';
+import { liveBatches, mayHaveHadCopies, relativesOf, tryReading } from './live-topics.ts';
 import type { SelectedTopic, Selection } from './selection.ts';
 import type { UnreadFiles } from './unread-files.ts';
 
@@ -47,8 +47,9 @@ export async function findErased(
     const heirs = newest.filter(({ topicId, origins }) =>
       [{ topicId }, ...origins].some((each) => each.topicId === backup.topicId),
     );
-    // A restored store lacks the last markers of its original.
-    let isCurrent = image.topics.has(backup.topicId);
+    // A restored store lacks the last markers of its original, and a purged one may have had more.
+    const original = image.topics.get(backup.topicId);
+    let isCurrent = original !== undefined && !(original.deletion && mayHaveHadCopies(image));
     let applied = 0;
     const afterTime: string[] = [];
     const since: ErasedSince[] = [];

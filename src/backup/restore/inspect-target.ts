@@ -11,7 +11,7 @@ import { checkLevel, metadataOf } from './backup-metadata.ts';
 import { topicsLeft } from './capacity.ts';
 import { checkChoices } from './choices.ts';
 import { type ErasedKeys, findErased } from './erased-keys.ts';
-import { hasLostRecords, topicsOnceNamed } from './live-topics.ts';
+import { compareOriginal, topicsOnceNamed } from './live-topics.ts';
 import { findLosses, type Loss } from './lost-earlier.ts';
 import { hasState, keepsName, type RestoreOptions } from './options.ts';
 import { inBackup, inCluster, type Progress, readProgress } from './progress.ts';
@@ -47,6 +47,8 @@ export interface Facts {
   readonly selection: Selection;
   readonly metadata: readonly MetadataRecord[];
   readonly original: SavedAccess;
+  /** Set if no group or queue can have passed over a deleted or lost record of the topic. */
+  readonly isIntact?: boolean;
   /** Undefined if its files cannot be read. */
   readonly saved: Progress | undefined;
   readonly live: Progress;
@@ -128,13 +130,13 @@ export async function inspect(
   const diverged = readsHistory
     ? await findDivergences(archive, selection, options, unread)
     : undefined;
+  const deleted =
+    topic !== undefined && hasState(options)
+      ? await compareOriginal(cluster, image, topics[0]!)
+      : undefined;
   // Progress in the records that took the offsets of lost ones would skip those.
-  const keepsProgress =
-    options.keepsProgress ??
-    (topic !== undefined &&
-      hasState(options) &&
-      !diverged?.hasLostSince &&
-      !(await hasLostRecords(cluster, image, topics[0]!)));
+  const hasLost = deleted?.hasLost || diverged?.hasLostSince;
+  const keepsProgress = options.keepsProgress ?? (deleted !== undefined && !hasLost);
   return {
     basis: image,
     options: { ...options, keepsProgress },
@@ -146,6 +148,7 @@ export async function inspect(
     cluster: await snapshot(),
     login: await loginOf(cluster),
     metadata,
+    isIntact: deleted?.isIntact === true && diverged?.warnings.length === 0,
     original: savedAccessOf(manifest, newest, image.access),
     schedules: schedules ?? new Map(),
     erased: await findErased(deps, image, selection, unread),

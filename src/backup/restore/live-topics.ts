@@ -75,25 +75,34 @@ async function findEnd(
   return { leader, place, end: ends[0]! };
 }
 
-/** Whether the deleted original has given offsets of the selected records to others. */
-export async function hasLostRecords(
+/** What the deleted original tells of the selected records. */
+export interface OriginalState {
+  /** It has given some of their offsets to other records. */
+  readonly hasLost: boolean;
+  /** It has them all, and there was no other copy. So no reader has passed over one. */
+  readonly isIntact: boolean;
+}
+
+export async function compareOriginal(
   cluster: Cluster,
   image: MetadataImage,
   { backup, histories }: SelectedTopic,
-): Promise<boolean> {
+): Promise<OriginalState> {
   const topic = image.topics.get(backup.topicId);
-  if (topic?.deletion === undefined) return false;
+  if (topic?.deletion === undefined) return { hasLost: false, isIntact: false };
   const retry = new Retry(cluster.env, { signal: cluster.signal });
-  let hasLost = false;
+  let [hasLost, mayLack] = [false, mayHaveHadCopies(image)];
   for (const [partition, history] of histories.entries()) {
     const last = chunksOf(history).at(-1);
     if (last === undefined) continue;
-    await tryReading(retry, async () => {
+    const isRead = await tryReading(retry, async () => {
       const { end } = await findEnd(cluster, topic, partition, last);
       hasLost ||= last.to > end.startOffset && end.copiedEpoch !== last.lastEpoch;
+      mayLack ||= end.startOffset > history.start;
     });
+    mayLack ||= !isRead;
   }
-  return hasLost;
+  return { hasLost, isIntact: !hasLost && !mayLack };
 }
 
 /**

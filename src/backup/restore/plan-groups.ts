@@ -107,7 +107,7 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
       const certain = start < backup.partitions[partition]!.start ? undefined : before.get(place);
       return offset > Math.max(start, certain?.offset ?? 0);
     });
-    if (mayHaveMissed)
+    if (mayHaveMissed && !facts.isIntact)
       warn(
         `if records of ${options.topic} were deleted before group ${group} had read them, they come back, but it stays past them; "varve group reset" takes it back`,
       );

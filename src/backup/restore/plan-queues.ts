@@ -123,7 +123,7 @@ function choose(
   const subject = `queue ${queue.name}`;
   const isKept = saved === undefined || options.keepsProgress || !hasState(options);
   const chosen = (isKept ? live : undefined) ?? saved;
-  if (chosen !== undefined && mayHaveMissed(topic, chosen, saved))
+  if (chosen !== undefined && !facts.isIntact && mayHaveMissed(topic, chosen, saved))
     warn(
       `if records of ${topic.name} were deleted before ${subject} had finished them, they come back, but not as jobs; "varve queue reset" hands them out`,
     );

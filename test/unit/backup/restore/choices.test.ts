@@ -24,7 +24,7 @@ test('a restored topic runs no finished job again, and its first restore warns o
   await world.restore({ topic: 't' });
   expect(await drain(world, 'q')).toEqual([]);
   expect(await offsetsOf(world, 'g')).toEqual([2]);
-  expect(world.warnings.join()).not.toMatch('restored before');
+  expect(world.warnings).toEqual([expect.stringContaining('t will lack what was written')]);
   await run(admin.deleteTopic('t'));
   await world.restore({ topic: 't', keepsProgress: false });
   expect(await drain(world, 'q')).toHaveLength(2);

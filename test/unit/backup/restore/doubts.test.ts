@@ -47,8 +47,7 @@ test.for([false, true])('a group is newer than the backup, purge %s', async (pur
   await world.run(world.admin.resetGroupOffsets('new', [{ topic: 't', to: 'latest' }]));
   await world.run(world.admin.deleteTopic('t', { purge }));
   const warnings = await warningsOf(world, { topic: 't', keepsProgress: true });
-  expect(warnings).toMatch('the cluster may not know all groups of t');
-  expect(warnings.includes('restored before, the cluster may not know')).toBe(!purge);
+  expect(warnings.includes('the cluster may not know all groups of t')).toBe(purge);
 });
 
 test('the plan warns if a topic has got more partitions since', async () => {

@@ -55,8 +55,8 @@ test('the backup that ends last shows the latest moment', async () => {
   expect(plan.warnings).toEqual([]);
 });
 
-test('the first backup revives no user unnoticed', async () => {
+test('the first backup revives no user', async () => {
   const { world, first } = await overtake(({ admin }) => admin.deleteUser('ann'));
   const { plan } = await (await world.another()).restore({ backup: first.id });
-  expect(plan.warnings.join()).toMatch(/\bann\b/);
+  expect(plan.users).toEqual([]);
 });

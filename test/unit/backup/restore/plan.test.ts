@@ -49,9 +49,9 @@ test('a dry run changes nothing, and has the plan of the real run', async () => 
 });
 
 test.for([
-  [{}, false, ['b#1'], /queue q repeats about 1 job/],
+  [{ keepsProgress: false }, false, ['b#1'], /queue q repeats about 1 job/],
   [{}, true, ['b#1'], /queue q gets up to 1 job/],
-  [{ keepsProgress: true }, false, [], /varve topic undelete t/],
+  [{}, false, [], /varve topic undelete t/],
   [{ recordsOnly: true }, false, [], /group g gets no offsets/],
   [{ recordsOnly: true }, true, ['b#1'], /leaves out 1 scheduled record of t/],
 ])('with %o and purge %s a live queue gets %o', async ([options, purge, jobs, warning]) => {
@@ -66,7 +66,7 @@ test.for([
 test('a group goes back with a warning, or keeps its progress', async () => {
   const world = await aheadOfTheBackup();
   await world.run(world.admin.deleteTopic('t'));
-  await world.restore({ topic: 't', isDryRun: true });
+  await world.restore({ topic: 't', isDryRun: true, keepsProgress: false });
   expect(world.warnings).toContainEqual(expect.stringContaining('group g goes back by 1 record'));
   await world.restore({ topic: 't', keepsProgress: true });
   expect(await offsetsOf(world, 'g')).toEqual([2]);
@@ -162,7 +162,7 @@ test('a resumed run removes the offsets that only the options of an earlier run 
   store.failAt(1);
   await expect(world.restore({ topic: 't', keepsProgress: true })).rejects.toThrow('has failed');
   store.heal();
-  const { plan } = await world.restore({ topic: 't' });
+  const { plan } = await world.restore({ topic: 't', keepsProgress: false });
   expect(plan.groups).toMatchObject([{ offsets: [], staleOffsets: [{ offset: 1 }] }]);
   expect(await offsetsOf(world, 'g')).toEqual([]);
   await run(admin.deleteTopic('t', { purge: true }));
@@ -197,7 +197,7 @@ test('repeated and dropped jobs do not cancel out', async () => {
   await world.run(world.admin.resetQueue('q', { to: 'earliest' }));
   await drain(world, 'q', (value) => value === 'b');
   await world.run(world.admin.deleteTopic('t'));
-  await world.restore({ topic: 't', isDryRun: true });
+  await world.restore({ topic: 't', isDryRun: true, keepsProgress: false });
   expect(world.warnings.join()).toMatch(/q repeats about 1 job.*q drops about 1 job/);
 });
 
@@ -213,7 +213,9 @@ test('a deleted record is no job, and the plan warns if it comes back without be
   await world.backUp();
   await run(admin.deleteTopic('t'));
   expect((await planOf({ backup: second.id })).queues).toMatchObject([{ jobs: 0 }]);
-  expect((await planOf({ backup: first.id })).warnings.join()).not.toMatch('not as jobs');
+  expect((await planOf({ backup: first.id, keepsProgress: false })).warnings.join()).not.toMatch(
+    'not as jobs',
+  );
   for (const options of [{ backup: first.id, keepsProgress: true }, { untilMs: first.timeMs }])
     expect((await planOf(options)).warnings.join()).toMatch(/before queue q .* not as jobs/);
 });

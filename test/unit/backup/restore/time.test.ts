@@ -38,7 +38,7 @@ test('a fast clock cuts nothing off, and old timestamps from after a later backu
   await world.backUp();
   await world.send('t', ['k=old', 'k=old'], { timestampMs: untilMs });
   await world.backUp();
-  await world.restore({ topic: 't', as: 'u', untilMs });
+  await world.restore({ topic: 't', isStrict: false, as: 'u', untilMs });
   expect(await world.read('u')).toEqual(['0:k=0', '1:k=fast', '2:k=2', '3:k=3']);
   expect(world.warnings).toEqual([
     expect.stringContaining('t-0: the restore keeps 1 record with a later timestamp'),
@@ -157,7 +157,7 @@ test('the plan warns of a time at which a backup was fixing its moment', async (
   expect(manifest.cutEndMs).toBeGreaterThanOrEqual(manifest.timeMs);
   await world.archive.complete({ ...manifest, cutEndMs: manifest.timeMs + 20 });
   const warningsAt = async (untilMs: number) =>
-    (await (await world.another()).restore({ topic: 't', untilMs })).plan.warnings.join();
+    (await (await world.another()).restore({ topic: 't', isStrict: false, untilMs })).plan.warnings.join();
   expect(await warningsAt(manifest.timeMs + 5)).toMatch(/had just begun .* next 15 ms/);
   expect(await warningsAt(manifest.timeMs + 20)).not.toContain('had just begun');
   expect(await warningsAt(manifest.timeMs - 1)).not.toContain('had just begun');
@@ -171,7 +171,7 @@ test('the plan counts the scheduled records whose state of that time is compacte
   for (const id of 'abcdefgh') await schedule(id, 1e7);
   await world.pass(120_000);
   await world.backUp();
-  const { plan } = await (await world.another()).restore({ topic: 't', untilMs });
+  const { plan } = await (await world.another()).restore({ topic: 't', isStrict: false, untilMs });
   expect(plan.schedules[0].uncertain).toBeGreaterThanOrEqual(3);
   expect(plan.warnings).toContainEqual(expect.stringContaining('t may lack scheduled records'));
   expect(plan.warnings).toContainEqual(
@@ -193,7 +193,11 @@ test.for(['before', 'behind'])(
     if (side === 'before') await world.send('t', ['k=slow', 'k=slow'], { timestampMs: nowMs });
     await world.backUp();
     await world.cluster.removeTopic('t');
-    await world.restore({ topic: 't', untilMs: nowMs + (side === 'before' ? 1_000 : 9_000) });
+    await world.restore({
+      topic: 't',
+      isStrict: false,
+      untilMs: nowMs + (side === 'before' ? 1_000 : 9_000),
+    });
     await world.pass(5_000);
     expect((await world.read('t')).filter((text) => text.includes('due'))).toEqual(['0:due=x']);
   },
@@ -212,7 +216,7 @@ test.for(['before', 'behind', 'at'])(
     await world.backUp();
     await world.cluster.removeTopic('t');
     const untilMs = { before: nowMs + 9_000, behind: nowMs + 24_000 }[side];
-    await world.restore({ topic: 't', untilMs });
+    await world.restore({ topic: 't', isStrict: false, untilMs });
     await world.pass(nowMs + 50_000 - world.env.clock.wallMs());
     const ticks = await ticksIn(world, 't');
     expect(ticks.map(({ tickMs }) => Math.floor((tickMs - nowMs) / 10_000))).toEqual([2, 4]);
@@ -243,10 +247,10 @@ test('the plan counts a record that was on its way at that time, and is compacte
   await run(admin.alterConfigs([{ name: '__scheduled', set: { 'max.compaction.lag.ms': 1_000 } }]));
   await world.pass(120_000);
   await world.backUp();
-  const { plan } = await (await world.another()).restore({ topic: 't', untilMs });
+  const { plan } = await (await world.another()).restore({ topic: 't', isStrict: false, untilMs });
   expect(plan.topics).toMatchObject([{ records: 0 }]);
   expect(plan.schedules).toMatchObject([{ records: 0, uncertain: 1 }]);
   const other = await world.another();
-  await other.restore({ topic: 't', untilMs, recordsOnly: true });
+  await other.restore({ topic: 't', isStrict: false, untilMs, recordsOnly: true });
   expect(other.warnings).toContain('the restore leaves out about 1 scheduled record of t');
 });

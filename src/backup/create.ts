@@ -1,12 +1,11 @@
 import { activeStandby, topicsByName } from '../metadata/image.ts';
 import { nameList } from '../model/name-list.ts';
-import { expiryText } from '../object-store/store.ts';
-import { backupMethods } from '../rpc/api/services.ts';
-import { type Archive, manifestName, timeOf } from './archive.ts';
+import { type Archive, timeOf } from './archive.ts';
 import type { CreateDeps } from './copies.ts';
 import { type BackupDeps, Copies, type Job, passOver, type Series } from './copies.ts';
 import { copyCluster } from './copy-cluster.ts';
 import type { Cut } from './cut.ts';
+import { emptyFolderError, reportBackup } from './destination.ts';
 import { BackupError, MismatchError } from './errors.ts';
 import { checkFiles } from './file-check.ts';
 import { IdClaim } from './id-claim.ts';
@@ -19,7 +18,7 @@ import {
   type LeaseDeps,
 } from './lease.ts';
 import { topicsWithGaps } from './losses.ts';
-import { entriesOf, fileName, type Manifest } from './manifest.ts';
+import { entriesOf, type Manifest } from './manifest.ts';
 import { isOutOfSpace, pruneBackups } from './prune.ts';
 
 const MAX_ATTEMPTS = 10;
@@ -47,14 +46,18 @@ export const createBackup = (deps: CreateDeps, isFull = false): Promise<Manifest
 export const continueSeries = (deps: CreateDeps, series: Series): Promise<Manifest> =>
   backUp(deps, { writer: 'continuous', series });
 
-async function backUp(deps: CreateDeps, how: Omit<Job, 'clusterId'>): Promise<Manifest> {
+async function backUp(deps: CreateDeps, how: Pick<Job, 'writer' | 'series'>): Promise<Manifest> {
   const { cluster, archive, warn } = deps;
-  const { image } = await cluster.snapshot();
+  const { image, destinations } = await cluster.snapshot();
   if (activeStandby(image) !== undefined)
     throw new BackupError(
       'this cluster is a standby, so a backup would lack its topics; back up the active cluster, or promote this one first',
     );
-  const job = { ...how, clusterId: image.cluster!.clusterId };
+  const { folder } = archive.store;
+  // The confirmation of a continuous run covers only its start.
+  const isConfirmed = deps.force && how.series?.lastId === undefined;
+  const expectsBackups = !isConfirmed && folder !== undefined && destinations.includes(folder);
+  const job = { ...how, clusterId: image.cluster!.clusterId, expectsBackups };
   for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
     const manifest = await underLease(deps, job).catch(async (error: unknown) => {
       if (error instanceof LapsedError && attempt < MAX_ATTEMPTS) return undefined;
@@ -63,34 +66,13 @@ async function backUp(deps: CreateDeps, how: Omit<Job, 'clusterId'>): Promise<Ma
       return undefined;
     });
     if (manifest === undefined) continue;
-    const { timeMs } = manifest;
-    await cluster.callAny(backupMethods.noteBackup, { timeMs }).catch((error: Error) => {
-      warn(`the backup is complete, but the cluster has not heard of it: ${error.message}`);
-    });
-    await warnOfExpiry(deps, manifest).catch((error: Error) => {
-      if (!cluster.signal?.aborted)
-        warn(`the backup is complete, but may be subject to a lifecycle rule: ${error.message}`);
-    });
+    const expiry = await reportBackup(deps, manifest);
+    if (expiry !== undefined && how.series === undefined)
+      throw new BackupError(`backup ${manifest.id} is complete, but will not last: ${expiry}`);
+    if (expiry !== undefined) warn(expiry);
     return manifest;
   }
   throw new BackupError(`other backups in ${archive.store.location} keep overtaking this one`);
-}
-
-/** Later backups reuse old files, so no expiry is late enough. */
-async function warnOfExpiry(
-  { archive: { store }, warn }: BackupDeps,
-  { id, topics }: Manifest,
-): Promise<void> {
-  const [file] = entriesOf(topics).flatMap(([folder, [first]]) =>
-    first ? fileName(folder, first) : [],
-  );
-  const expiry =
-    (file === undefined ? undefined : await store.expiryOf?.(file)) ??
-    (await store.expiryOf?.(manifestName(id)));
-  if (expiry !== undefined)
-    warn(
-      `in ${store.location}, ${expiryText(expiry)} or earlier, and even the newest backup needs old objects; remove the rule, and use "varve backup prune"`,
-    );
 }
 
 /**
@@ -120,9 +102,10 @@ async function underLease(deps: CreateDeps, job: Job): Promise<Manifest | undefi
   const { archive } = deps;
   const { writer, clusterId, series } = job;
   const { manifest: base, lastId } = await newestOf(deps, job, series?.trusted);
+  if (lastId === undefined && job.expectsBackups) throw emptyFolderError(archive);
   if ((lastId ?? '') < (series?.lastId ?? ''))
     deps.warn(
-      `backup ${series?.lastId} has vanished from ${archive.store.location}, so its records are copied again; check that the disk is still mounted, and who removes files there`,
+      `backup ${series?.lastId} has vanished from ${archive.store.location}, so its records are copied again; check who removes files there`,
     );
   const lease = new Lease(leaseDeps(deps), { kind: writer, clusterId, backup: base?.id });
   const finish = new Lease(leaseDeps(deps), { kind: 'finish' });

@@ -20,6 +20,7 @@ const NOTE = unfinishedName('create');
 /** Encrypts each object but the empty leases, and notes at the destination which keys it has. */
 export class EncryptedStore implements Store {
   readonly location: string;
+  readonly folder: string | undefined;
   readonly keyIds: readonly string[];
   readonly #store: Store;
   readonly #encrypted: AgeStore;
@@ -30,6 +31,7 @@ export class EncryptedStore implements Store {
 
   private constructor(store: Store, key: AgeKey, timers: Timers, acceptsOldKey: boolean) {
     this.location = store.location;
+    this.folder = store.folder;
     this.keyIds = key.ids;
     this.#store = store;
     this.#encrypted = new AgeStore(store, key, timers);

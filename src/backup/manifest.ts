@@ -142,6 +142,8 @@ export interface Manifest {
   readonly keyIds?: readonly string[];
   /** Set if `--every` made it. Only such a backup is thinned out. */
   readonly isContinuous?: true;
+  /** Where the next backup goes on to read old chunks again. */
+  readonly rereadTo?: { readonly folder: string; readonly offset: number } | undefined;
   /** Each `--full` raises it. No backup follows one of a higher generation. */
   readonly generation?: number;
 }

@@ -41,6 +41,30 @@ export interface BackupRecord {
   readonly timeMs: number;
 }
 
+export interface BackupDestination {
+  /** An absolute path, or a URL. */
+  readonly location: string;
+  /** The moment that its last backup shows. */
+  readonly timeMs: number;
+  /** Whether a lifecycle rule deletes the files of that backup. */
+  readonly expires: boolean;
+}
+
+export interface BackupDestinationRecord extends BackupDestination {
+  readonly type: 'backup-destination';
+}
+
+const MAX_DESTINATIONS = 16;
+
+/** The most recently used last. */
+export const withDestination = (
+  known: readonly BackupDestination[] | undefined,
+  { location, timeMs, expires }: BackupDestination,
+): BackupDestination[] => [
+  ...(known ?? []).filter((each) => each.location !== location).slice(1 - MAX_DESTINATIONS),
+  { location, timeMs, expires },
+];
+
 /** Rises whenever restored topics open, and so fences the runs that were planned before. */
 export interface RestoreEpochRecord {
   readonly type: 'restore-epoch';

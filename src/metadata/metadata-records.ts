@@ -3,7 +3,12 @@ import type { BrokerEpoch, LeaderEpoch, NodeId, ProducerId, TopicId } from '../m
 import type { QueueFilter } from '../model/queue-filter.ts';
 import type { TopicKind } from '../model/topic-kinds.ts';
 import type { AccessRecord } from './access.ts';
-import type { BackupRecord, RestoreEpochRecord, TopicRestoreRecord } from './backups.ts';
+import type {
+  BackupDestinationRecord,
+  BackupRecord,
+  RestoreEpochRecord,
+  TopicRestoreRecord,
+} from './backups.ts';
 import type { PartitionMarksRecord, RepairStateRecord } from './repair-state.ts';
 import type { SnapshotTableRecord } from './snapshot-tables.ts';
 import type { StandbyRecord } from './standby.ts';
@@ -425,6 +430,7 @@ export type MetadataRecord =
   | StandbyRecord
   | RestoreEpochRecord
   | BackupRecord
+  | BackupDestinationRecord
   | TierRecord
   | RemoveTopicRecord
   | ProducerIdsRecord;

@@ -15,6 +15,7 @@ const kindsOfSoundNodes = {
   'files-set-aside': 'warning',
   'settings-differ': 'warning',
   'access-mode-missing': 'error',
+  'backup-expiring': 'warning',
   'replicas-not-checked': 'error',
   'not-checked': 'warning',
 } as const;

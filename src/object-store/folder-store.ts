@@ -15,11 +15,13 @@ const FOLDER_MODE = 0o700;
  */
 export class FolderStore implements Store {
   readonly location: string;
+  readonly folder: string;
   readonly #random: Random;
   readonly #made = new Map<string, Promise<void>>();
 
   constructor(folder: string, random: Random) {
     this.location = folder;
+    this.folder = resolve(folder);
     this.#random = random;
   }
 

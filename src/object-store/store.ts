@@ -25,6 +25,8 @@ export interface ListHints {
 export interface Store {
   /** As the user named it. */
   readonly location: string;
+  /** Its absolute path, if it is a folder. */
+  readonly folder?: string | undefined;
   /** The ids of its keys, if it encrypts. It writes with the first. */
   readonly keyIds?: readonly string[];
   /** The id of the key that an object needs. Undefined if there is no such object. */

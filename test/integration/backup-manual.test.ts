@@ -63,6 +63,7 @@ test.for([
   ['restore somewhere --follow --topic t', 2, 'cannot be used with'],
   ['create somewhere --every 30', 2, 'from 1s to 1d'],
   ['create somewhere --every 30s --full', 2, 'cannot be used with'],
+  ['create no-such-folder/backups', 1, 'no-such-folder does not exist'],
   ['prune somewhere', 2, 'say what stays'],
   ['create somewhere --rate 5MB', 2, 'such as 50MiB'],
   ['list gs://bucket', 2, 'must be a folder or s3://BUCKET/PREFIX'],

@@ -14,6 +14,7 @@ import type {
   ListBrokerProblemsResponse,
   ListClusterEventsResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
+import { expiringBackups } from '../backup/expiring-backups.ts';
 import { ownProblems, ownWaits, strayProblems } from '../monitoring/own-problems.ts';
 import { memoryProblems } from '../monitoring/state-memory.ts';
 import { describeLogDirs } from '../replicas/describe-logs.ts';
@@ -95,6 +96,11 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
       const problems = [
         ...ownProblems(context, isVisible),
         ...(await strayProblems(context, access.shows(caller, onCluster('Describe')))),
+        ...expiringBackups(
+          context.replicas.image,
+          context.nodeId,
+          access.shows(caller, onCluster('Describe')),
+        ),
         ...memoryProblems(context, mayName),
         ...(context.settingProblems?.() ?? []),
         ...found.flatMap((finding) => shownFinding(finding, isVisible)),

@@ -81,6 +81,7 @@ export function addBackup(program: Command, context: CommandContext): void {
         .conflicts('full'),
     )
     .option('--exclude <TOPIC>', 'leave this topic out; may be repeated', addExcluded)
+    .option('--yes', 'begin anew in a folder that has lost its backups')
     .addOption(rateOption())
     .addHelpText('after', PLACE_HELP);
   addAdminOptions(create)

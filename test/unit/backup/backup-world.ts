@@ -13,6 +13,8 @@ import { anotherClient, type ClusterOptions, clientWorld } from '../../support/c
 
 export class MemoryStore implements Store {
   readonly location = 'memory';
+  /** A test sets it to pass for a folder. */
+  folder: string | undefined;
   readonly objects = new Map<string, Uint8Array>();
   /** Runs before each `put` and `get`. It may wait, or throw. */
   before: (action: 'put' | 'get', name: string) => unknown = () => {};
@@ -56,10 +58,11 @@ export class MemoryStore implements Store {
   }
 
   /** Makes the `count`-th access to a data file from now on fail, and all later ones. */
-  failAt(count: number): void {
+  failAt(count: number, only?: 'put'): void {
     let left = count;
-    this.before = (_, name) => {
-      if (name.startsWith('data/') && --left <= 0) throw new Error('the store has failed');
+    this.before = (action, name) => {
+      if (action === (only ?? action) && name.startsWith('data/') && --left <= 0)
+        throw new Error('the store has failed');
     };
   }
 

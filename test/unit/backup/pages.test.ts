@@ -159,7 +159,6 @@ test.for(['page', 'chunk'] as const)(
   async (kind) => {
     const world = await paged({ ...TINY_PAGES, longHistory: 5 });
     const { store, names, client, env } = world;
-    store.objects.delete(names[kind]);
     const listing = Promise.withResolvers<void>();
     const list = store.list.bind(store);
     store.list = async function* (folder) {
@@ -177,6 +176,7 @@ test.for(['page', 'chunk'] as const)(
     );
     await world.pass(3_500);
     expect(made).toHaveLength(4);
+    store.objects.delete(names[kind]);
     listing.resolve();
     await world.pass(3_000);
     stopper.abort();

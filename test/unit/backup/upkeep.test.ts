@@ -72,7 +72,7 @@ test('prune removes old backups and only the files that nothing else needs', asy
   const { world, ids, files } = await threeBackups();
   const { store, prune } = world;
   await world.send('t', large(6));
-  store.failAt(2);
+  store.failAt(2, 'put');
   await expect(world.backUp({ rate: 1 << 18 })).rejects.toThrow();
   store.heal();
   const unfinished = store.dataFiles.at(-1)!;

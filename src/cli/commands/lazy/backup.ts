@@ -1,4 +1,5 @@
-import { writeFile } from 'node:fs/promises';
+import { stat, writeFile } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
 import { Archive } from '../../../backup/archive.ts';
 import { Cluster, isPassing } from '../../../backup/cluster.ts';
 import { backUpContinuously, RETRY_MS } from '../../../backup/continuous.ts';
@@ -29,6 +30,7 @@ import { CommandError, ExitCode } from '../../exit-code.ts';
 import { formatColumns } from '../../output/columns.ts';
 import { formatKeyUses } from '../../output/key-uses.ts';
 import { formatAge, formatBar, formatBytes, Progress } from '../../output/progress.ts';
+import { confirming } from '../../warnings/confirm.ts';
 
 export interface Options {
   readonly json?: boolean;
@@ -40,6 +42,7 @@ export interface CreateOptions extends Options, ConnectionOptions {
   readonly full?: boolean;
   readonly exclude?: readonly string[];
   readonly every?: number;
+  readonly yes?: boolean;
 }
 
 export interface ListOptions extends Options {
@@ -57,17 +60,31 @@ export interface PruneOptions extends Options {
 }
 
 /** `varve backup create` */
-export function create(
+export async function create(
   place: string,
   options: CreateOptions,
   context: CommandContext,
 ): Promise<void> {
-  if (options.every !== undefined) return createEvery(options.every, place, options, context);
-  return withCluster(place, options, context, async (deps) =>
-    created(
-      await createBackup({ ...deps, excluded: options.exclude }, options.full),
-      deps.transfer.doneBytes,
+  await checkParent(place);
+  if (options.every !== undefined) return await createEvery(options.every, place, options, context);
+  await confirming(options, context, (force) =>
+    withCluster(place, options, context, async (deps) =>
+      created(
+        await createBackup({ ...deps, excluded: options.exclude, force }, options.full),
+        deps.transfer.doneBytes,
+      ),
     ),
+  );
+}
+
+/** A backup creates only the last level of its folder. */
+async function checkParent(place: string): Promise<void> {
+  const parent = dirname(resolve(place));
+  if (/^\w{2,}:\//.test(place) || (await stat(parent).catch(({ code }) => code)) !== 'ENOENT')
+    return;
+  throw new CommandError(
+    ExitCode.failure,
+    `${parent} does not exist; mount its disk, or create it`,
   );
 }
 
@@ -87,7 +104,7 @@ function createEvery(
   context: CommandContext,
 ): Promise<void> {
   return untilStopped(place, options, context, created, (deps, print) =>
-    backUpContinuously({ ...deps, excluded: options.exclude }, everyMs, print),
+    backUpContinuously({ ...deps, excluded: options.exclude, force: options.yes }, everyMs, print),
   );
 }
 

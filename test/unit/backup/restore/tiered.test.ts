@@ -55,7 +55,7 @@ test('a promotion with little to copy does not wait for a bucket that is away', 
   const followed = followBackups(deps(), {}, async () => {});
   await pass(40_000);
   expect(`${warnings}`).toContain('waits for uploads');
-  await run(restoreBackup(deps(), {}));
+  await run(restoreBackup(deps(), { promotes: true }));
   expect(await run(replay('t'))).toEqual(numbers(0, 100));
   expect(await run(followed)).toBe('promoted');
 });
@@ -65,11 +65,12 @@ test('the plan for a new cluster says that the old bucket may have newer records
   expect(JSON.stringify(await restore())).toMatch(/bucket may have records of t that are newer/);
 });
 
-test('a backup warns of a rule that expires its files', async () => {
+test('a backup fails under a rule that expires its files', async () => {
   const expiryOf = async (name: string) =>
     name.startsWith('data/') ? { atMs: Date.UTC(2040, 0, 2), rule: 'tidy' } : undefined;
-  const { warnings } = await backedUp(Object.assign(new MemoryStore(), { expiryOf }));
-  expect(`${warnings}`).toMatch(/rule "tidy".*2040-01-02/);
+  await expect(backedUp(Object.assign(new MemoryStore(), { expiryOf }))).rejects.toThrow(
+    /rule "tidy".*2040-01-02/,
+  );
 });
 
 test('tiering warns of an inherited retention.bytes', async () => {

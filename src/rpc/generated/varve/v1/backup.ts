@@ -15,6 +15,7 @@ export interface DumpMetadataResponse {
   readonly position: number;
   readonly accessMode: string;
   readonly topicDefaults: { [key: string]: string };
+  readonly destinations: readonly string[];
 }
 
 export interface DumpMetadataResponse_TopicDefaultsEntry {
@@ -112,6 +113,8 @@ export interface ReadBatchesResponse {
 export interface NoteBackupRequest {
   readonly timeMs: number;
   readonly restoreEpoch?: number | undefined;
+  readonly destination?: string | undefined;
+  readonly expires?: boolean | undefined;
 }
 
 export interface NoteBackupResponse {

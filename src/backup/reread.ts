@@ -1,7 +1,7 @@
 import { forEachLimited } from '../env/concurrency.ts';
 import { DamageError, orDamage } from '../object-store/store.ts';
 import type { Archive } from './archive.ts';
-import type { BackupDeps } from './copies.ts';
+import type { Cluster } from './cluster.ts';
 import type { BadFile } from './file-walk.ts';
 import { bytesOf, type Chunk, chunkName, type EntryLists, type Manifest } from './manifest.ts';
 import { AT_A_TIME, Transfer } from './transfer.ts';
@@ -11,6 +11,12 @@ const LEAST_BYTES = 64 * MIB;
 const MOST_BYTES = 4096 * MIB;
 /** A request takes about as long as so many bytes. */
 const REQUEST_BYTES = MIB / 4;
+
+interface Deps {
+  readonly archive: Archive;
+  readonly cluster: Cluster;
+  readonly transfer: Transfer;
+}
 
 type Place = Manifest['rereadTo'];
 
@@ -22,7 +28,7 @@ export function shareOf(lists: EntryLists, isContinuous: boolean): number {
 
 /** Reads about so many bytes of old chunks, as no listing shows a flipped bit. */
 export async function rereadShare(
-  { archive, cluster, transfer }: BackupDeps,
+  { archive, cluster, transfer }: Deps,
   lists: EntryLists,
   from: Place,
   bytes: number,

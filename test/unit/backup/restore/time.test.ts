@@ -146,7 +146,7 @@ test("the plan counts schedules that changed between a backup's time and its cut
   const { world, untilMs } = await schedulesAroundATime();
   const manifest = await world.backUp();
   await world.archive.complete({ ...manifest, id: idOf(untilMs - 1), timeMs: untilMs - 1 });
-  const { plan } = await (await world.another()).restore({ topic: 't', untilMs });
+  const { plan } = await (await world.another()).restore({ topic: 't', isStrict: false, untilMs });
   expect(plan.schedules[0].uncertain).toBeGreaterThanOrEqual(3);
   expect(plan.warnings).toContainEqual(expect.stringContaining('cannot tell what waited'));
 });
@@ -157,7 +157,9 @@ test('the plan warns of a time at which a backup was fixing its moment', async (
   expect(manifest.cutEndMs).toBeGreaterThanOrEqual(manifest.timeMs);
   await world.archive.complete({ ...manifest, cutEndMs: manifest.timeMs + 20 });
   const warningsAt = async (untilMs: number) =>
-    (await (await world.another()).restore({ topic: 't', isStrict: false, untilMs })).plan.warnings.join();
+    (
+      await (await world.another()).restore({ topic: 't', isStrict: false, untilMs })
+    ).plan.warnings.join();
   expect(await warningsAt(manifest.timeMs + 5)).toMatch(/had just begun .* next 15 ms/);
   expect(await warningsAt(manifest.timeMs + 20)).not.toContain('had just begun');
   expect(await warningsAt(manifest.timeMs - 1)).not.toContain('had just begun');

@@ -57,7 +57,8 @@ export async function checkUsers(outcome: Outcome, scene: Scene): Promise<void> 
     .map((one) => ('user' in one ? one.user : aclText(one.acl)));
   const actual = `${await accessOf(client)}`;
   demand(outcome, 'users and rights are as the plan says', actual === `${planned.sort()}`, actual);
-  const backup = ledger.backups.get(plan.backup)!;
+  // What was taken away until the newest backup stays away, whichever is restored.
+  const backup = ledger.backups.get(outcome.backups.at(-1)!)!;
   for (const user of USERS) {
     const lockOut = ledger.lockOuts.get(user);
     if (await canRead(scene, user)) {

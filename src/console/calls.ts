@@ -14,7 +14,7 @@ import { groupChanges } from './changes/group-changes.ts';
 import { jobChanges } from './changes/job-changes.ts';
 import { queueChanges } from './changes/queue-changes.ts';
 import { rebalanceChanges } from './changes/rebalance-changes.ts';
-import { rehearse } from './changes/rehearse.ts';
+import { rehearsedPlan } from './changes/rehearse.ts';
 import { scheduleChanges } from './changes/schedule-changes.ts';
 import { topicChanges } from './changes/topic-changes.ts';
 import { transactionChanges } from './changes/transaction-changes.ts';
@@ -246,8 +246,7 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
     async ({ change, input }, { node, session, who, openRehearsal }) => {
       if (node.isReadOnly) throw new Refusal(403, 'console.read.only forbids changes');
       if (!Object.hasOwn(ofLeaders, change)) await requireController(session);
-      const plan = await changes[change](input, session);
-      await rehearse(changes[change], input, session, await openRehearsal(who));
+      const plan = await rehearsedPlan(changes[change], input, session, () => openRehearsal(who));
       const { apply: _, ...preview } = plan;
       return { ...preview, token: session.confirmations.offer(plan) };
     },

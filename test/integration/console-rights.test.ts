@@ -307,6 +307,19 @@ test('who may only read gets no preview of a change', async () => {
   }
 });
 
+test('an undelete that gives a topic new readers says so, and is confirmed by a word', async () => {
+  await using node = await consoleNode();
+  const { topicId } = await node.admin.createTopic({ name: 'payroll' });
+  await node.admin.deleteTopic('payroll');
+  await node.admin.grant({ user: 'ann', consumer: 'shop-*' });
+  const root = await node.browser().logIn('root');
+  const input = { topic: 'payroll', topicId, newName: 'shop-pay' };
+  const { body } = await root.call('preview', { change: 'undeleteTopic', input });
+  expect(body).toMatchObject({ typed: 'confirm', warnings: [expect.stringContaining('ann')] });
+  expect(await node.admin.listDeletedTopics()).toHaveLength(1);
+  expect((await root.call('confirm', { token: body.token })).body.done).toContain('Undeleted');
+});
+
 test("another user's preview token is worth nothing", async () => {
   await using node = await consoleNode();
   const [root, ann] = [await node.browser().logIn('root'), await node.browser().logIn('ann')];

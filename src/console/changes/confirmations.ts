@@ -10,8 +10,8 @@ const KEPT_MAX = 32;
 
 /** A change that is checked and waits for its confirmation. */
 export interface Plan extends Preview {
-  /** Makes the change, and says what it has done. */
-  apply(): Promise<string>;
+  /** Makes the change, and says what it has done. `force` confirms the loss that the node names. */
+  apply(force?: boolean): Promise<string>;
 }
 
 interface Offer {

@@ -121,8 +121,8 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
       const as = newName === topic ? '' : ` as ${newName}`;
       return {
         summary: `Brings ${topic} back${as}, with the messages in its ${counted(partitionCount, 'partition')} and the offsets of its groups.`,
-        async apply() {
-          const undeleted = await admin.undeleteTopic(topic, { topicId, newName });
+        async apply(force = false) {
+          const undeleted = await admin.undeleteTopic(topic, { topicId, newName, force });
           return doneText(`Undeleted ${topic}${as}`, undeleted);
         },
       };

@@ -71,11 +71,7 @@ export async function toolAbortsHanging(): Promise<void> {
   for (const file of coordinatorFiles(scene)) rmSync(file);
   await scene.cluster.start(1);
   // While a coordinator is offline, nobody can tell whether it will end the transaction.
-  const [admin, topic] = [scene.client.admin(), '__transaction_state'];
-  const offline = async () =>
-    (await admin.describeTopic(topic)).partitions.find(({ leaderId }) => leaderId === -1);
-  await until('the coordinator is offline', async () => (await offline()) !== undefined);
-  await admin.recreatePartition({ topic, partition: (await offline())!.partition });
+  await scene.client.admin().deleteTopic('__transaction_state', { force: true });
   const [hanging] = await tool(
     scene,
     'find-hanging --max-transaction-timeout 0 --topic hangs',

@@ -394,9 +394,10 @@ export class LogRun {
     const { files } = env;
     if ((await this.world.run(files.stat(FOLDER))) === undefined) return;
     const findings: unknown[] = [];
-    const all = (async () => {
+    // In the serial queue, so that it does not read an index file in the middle of a save.
+    const all = log.writer.run(async () => {
       for await (const finding of verifyFolder(files, FOLDER)) findings.push(finding);
-    })();
+    });
     await this.world.run(all);
     expect(findings).toEqual([]);
   }

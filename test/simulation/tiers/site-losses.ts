@@ -102,6 +102,8 @@ export class SiteLosses {
       {
         topic: topicByName(loss.image, topic)!.topicId,
         as,
+        // The live store has later erasures, which a lost site would not tell.
+        revives: true,
         configs: { 'remote.storage.enable': 'false', 'retention.bytes': '-1' },
       },
     );

@@ -9,7 +9,7 @@ import { TemporaryFolder } from '../support/processes.ts';
 test('a cluster under load comes back from a folder that only its owner can read', async () => {
   using folder = new TemporaryFolder();
   await backupDrill({
-    store: new FolderStore(join(folder.path, 'a/b'), new NodeRandom()),
+    store: new FolderStore(join(folder.path, 'backups'), new NodeRandom()),
     variables: {},
   });
   if (process.platform === 'win32') return;

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { createBackup } from '../../../../src/backup/create.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
+import { anotherClient } from '../../../support/client-world.ts';
 import { large, strings } from '../backup-world.ts';
 import { drain } from '../restore/readers.ts';
 import {
@@ -103,7 +104,10 @@ test.for(['the last applied backup', 'the newest backup'])(
     await cluster.startNode(3);
     await original.pass(2_000);
     await original.run(original.admin.electLeaders([], { unclean: true, force: true }));
-    await write('successor');
+    // The producer that has lost a record may not know the outcome of its next one.
+    const producer = (await anotherClient(original)).producer(strings);
+    await original.run(producer.send({ topic: 't', key: 'k', value: 'successor' }));
+    await original.backUp();
     store.failAt(2);
     await follow();
     store.heal();

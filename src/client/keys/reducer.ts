@@ -3,6 +3,7 @@ import { partitionName } from '../../model/ids.ts';
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { EntityDefinition, EventContext, StateOptions } from '../api/entity.ts';
 import type { Version } from '../api/keys.ts';
+import { appliedState } from '../applied-state.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import { cloneState } from './clone-state.ts';
@@ -168,10 +169,6 @@ export class Reducer<State, Event> {
       next.catch(() => {});
       throw argumentError('`apply` of an entity must not be asynchronous');
     }
-    if (next !== undefined || this.#initial === undefined) return next as State;
-    if (typeof state === 'object' && state !== null) return state;
-    throw argumentError(
-      `\`apply\` returned nothing for the state ${String(state)}, which it cannot change in place; return the new state`,
-    );
+    return appliedState(state, next, this.#initial);
   }
 }

@@ -8,6 +8,7 @@ import type { CheckpointStore, ProjectionOptions, Versioned } from '../api/proje
 import type { ConsumerRecord, RecordPlace } from '../api/records.ts';
 import type { Checkpoint, ReplayOptions } from '../api/replay.ts';
 import type { Serialization } from '../api/serialization.ts';
+import { appliedState } from '../applied-state.ts';
 import type { AnyRecord } from '../client-env.ts';
 import { Closing } from '../closing.ts';
 import { consumerOptionNames } from '../consumer/consumer-options.ts';
@@ -390,12 +391,9 @@ export class Projection<State> implements api.Projection<State> {
     this.#inHand = undefined;
     const before = this.#state;
     const { initial } = this.#options;
-    if (next !== undefined || initial === undefined) this.#state = next as State;
-    else if (typeof before !== 'object' || before === null) {
-      throw argumentError(
-        `\`apply\` returned nothing for the state ${String(before)}, which it cannot change in place; return the new state`,
-      );
-    } else if (before === initial && !this.#owns(before)) {
+    this.#state = appliedState(before, next, initial);
+    const isShared = next === undefined && before !== undefined && before === initial;
+    if (isShared && !this.#owns(before as object)) {
       throw argumentError(
         'another projection has changed `initial` in place, as it cannot be copied; give each its own',
       );

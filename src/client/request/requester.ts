@@ -11,10 +11,12 @@ import { headerText } from '../consumer/record-headers.ts';
 import { Deadline } from '../deadline.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
+import { isPromise } from '../is-promise.ts';
 import { closeWith, milliseconds, onlyKnown, text } from '../options.ts';
 import { Producer } from '../producer/producer.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
-import { headersOf } from '../producer/record-encoder.ts';
+import { RecordCopies } from '../producer/record-copies.ts';
+import { RecordEncoder } from '../producer/record-encoder.ts';
 import { type Decoder, decoderOf, serializationError } from '../serializer.ts';
 import { watchedDecoder } from '../watched-decoder.ts';
 import { QueueTopics } from './queue-topics.ts';
@@ -54,7 +56,9 @@ export class Requester<
   readonly #decode: Decoder;
   readonly #closeTimeoutMs: number;
   readonly #topics: QueueTopics;
-  readonly #producer: Producer<K, V>;
+  readonly #copies = new RecordCopies();
+  readonly #encoder: RecordEncoder;
+  readonly #producer: Producer<'bytes', 'bytes'>;
   readonly #idPrefix: string;
   /** By id. A second reply finds no entry, or one that has its reply. */
   readonly #pending = new Map<string, Pending>();
@@ -86,7 +90,8 @@ export class Requester<
     this.#decode = watchedDecoder(decoderOf(result, 'result'), env, deps.logger);
     this.#closeTimeoutMs = milliseconds('closeTimeoutMs', closeTimeoutMs, 0);
     this.#topics = new QueueTopics(queue, env, deps);
-    this.#producer = new Producer(writing, env, { ...deps, onClosed() {} });
+    this.#encoder = new RecordEncoder(writing, Number.POSITIVE_INFINITY, env, this.#copies);
+    this.#producer = new Producer({}, env, { ...deps, onClosed() {} });
     this.#idPrefix = Buffer.from(env.random.bytes(16)).toString('base64url');
     this.#stopWatching = every(env.timers, IDLE_MS, () => {
       if (!this.#wasUsed && this.#pending.size === 0) this.#stopReading();
@@ -141,11 +146,15 @@ export class Requester<
     deadlineMs: number | undefined,
     deadline: Deadline,
   ): Promise<void> {
-    const topic = await deadline.race(this.#topics.choose(job.topic));
+    // Before the first `await`, as the caller may use its objects again.
+    const given = { ...job };
+    const encoded = this.#encoder.recordOf(`queue ${this.#queue}`, { ...given, topic: '' });
+    const record = isPromise(encoded) ? await deadline.race(encoded) : this.#copies.of(encoded);
+    const topic = await deadline.race(this.#topics.choose(given.topic));
     deadline.check();
     const replyPartition = await deadline.race(this.#reading().ready);
     const headers = [
-      ...withoutRequest(headersOf(job.headers ?? [])),
+      ...withoutRequest(record.headers ?? []),
       { key: RequestHeader.queue, value: this.#queue },
       { key: RequestHeader.topic, value: topic },
       { key: RequestHeader.id, value: id },
@@ -158,7 +167,10 @@ export class Requester<
     const sending = new AbortController();
     deadline.watch((reason) => sending.abort(reason));
     try {
-      await this.#producer.send({ ...job, topic, headers }, { signal: sending.signal });
+      await this.#producer.send(
+        { ...given, ...record, topic, headers },
+        { signal: sending.signal },
+      );
       deadline.advice = 'its job is stored, but no worker has replied';
     } catch (error) {
       // The job may be stored, and its reply may still come.

@@ -276,3 +276,18 @@ test('an expired request does not count as accepted', async () => {
   expect(text).toContain('{queue="q",outcome="expired"} 1');
   expect(text).toContain('{queue="q",outcome="accepted"} 0');
 });
+
+test('a caller may use its objects again as soon as `request` has returned', async () => {
+  const { work, run, requester } = await open();
+  work((job) => [job.value.to, headerText(job, 'n')]);
+  const job = { value: { to: '' }, headers: { n: Buffer.alloc(1) } };
+  const replies = ['a', 'b'].map((to) => {
+    job.value.to = to;
+    job.headers.n.write(to);
+    return requester.request(job);
+  });
+  expect(await run(Promise.all(replies))).toEqual([
+    ['a', 'a'],
+    ['b', 'b'],
+  ]);
+});

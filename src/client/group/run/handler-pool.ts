@@ -8,6 +8,7 @@ import { VarveError } from '../../errors.ts';
 import { Slots } from '../../slots.ts';
 import type { ClientLogger } from '../../warnings.ts';
 import { CallContext, type HandlerCall } from './handler-call.ts';
+import type { Job } from './partition-jobs.ts';
 import type { RunSettings } from './run-options.ts';
 
 const SLOW_HANDLER_MS = 60_000;
@@ -22,6 +23,7 @@ export interface HandlerPoolDeps {
   readonly logger: ClientLogger;
   readonly group: string;
   readonly closeTimeoutMs: number;
+  readAgain(job: Job): Promise<AnyRecord>;
   onEnded(call: HandlerCall, outcome: Outcome): void;
   /** An error that ends `run`. */
   onFailed(error: unknown): void;
@@ -52,7 +54,9 @@ export class HandlerPool {
     const stopTimer = this.#limitTime(call);
     let outcome: Outcome;
     try {
-      await runInScope(call, () => this.#handler(call.record, new CallContext(call)));
+      const isUsed = call.attempt > 1 && call.job.source !== undefined;
+      const record = isUsed ? await this.#deps.readAgain(call.job) : call.record;
+      await runInScope(call, () => this.#handler(record, new CallContext(call)));
       // A handler may obey its signal by returning.
       if (call.isAborted) throw call.controller.signal.reason;
       stopTimer?.();
@@ -99,8 +103,10 @@ export class HandlerPool {
     call: HandlerCall,
     error: unknown,
   ): Promise<Outcome> {
-    const { record, job, attempt } = call;
+    const { job, attempt } = call;
     try {
+      const record = await this.#deps.readAgain(job);
+      if (call.isOver || call.isGivenUp) return 'unfinished';
       const choice = await runInScope(call, () => onError(error, record, { attempt }));
       if (choice !== 'retry' && choice !== 'skip')
         throw typeof choice === 'string' ? wrongChoice(choice, error) : error;

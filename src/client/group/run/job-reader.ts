@@ -65,7 +65,9 @@ export class JobReader {
   #add(jobs: PartitionJobs, record: ConsumerRecord): void {
     const { queue, decoder } = this.#deps;
     const job = queue.add(jobs, record.offset, sizeOf(record), bufferOf(record));
-    const decoded = decoder.decodeRecord(job.isView ? record : copyOf(record), job);
+    const bytes = job.isView ? record : copyOf(record);
+    if (this.#settings.onError !== undefined) job.source = withOwnFields(bytes);
+    const decoded = decoder.decodeRecord(bytes, job);
     if (decoded instanceof Promise || decoded instanceof Unreadable || jobs.decoding.size > 0)
       void this.#admitLater(job, decoded);
     else {
@@ -145,12 +147,32 @@ function sizeOf({ key, value, headers }: ConsumerRecord): number {
 const bufferOf = ({ key, value, headers }: ConsumerRecord): ArrayBufferLike =>
   (value ?? key ?? headers.find((header) => header.value !== null)?.value)?.buffer ?? NO_BUFFER;
 
+/** `slice` of a `Buffer` gives a view, and `Buffer.from` would keep a whole pool in memory. */
+const cloned = (bytes: Uint8Array | null): Uint8Array | null =>
+  bytes && Uint8Array.prototype.slice.call(bytes);
+
 const copyOf = (record: ConsumerRecord): ConsumerRecord => ({
   ...record,
-  key: record.key?.slice() ?? null,
-  value: record.value?.slice() ?? null,
+  key: cloned(record.key),
+  value: cloned(record.value),
   headers: withOrigin(
-    record.headers.map(({ key, value }) => ({ key, value: value?.slice() ?? null })),
+    record.headers.map(({ key, value }) => ({ key, value: cloned(value) })),
     record.partition,
   ),
 });
+
+/** It shares only the bytes. */
+const withOwnFields = (record: ConsumerRecord): ConsumerRecord => ({
+  ...record,
+  headers: withOrigin(
+    record.headers.map((header) => ({ ...header })),
+    record.partition,
+  ),
+});
+
+/** The record of a job as it is stored, whatever a handler has done to it. Rejects if it is unreadable now. */
+export async function readAgain(job: Job, decoder: JobReaderDeps['decoder']): Promise<AnyRecord> {
+  const decoded = await decoder.decodeRecord(withOwnFields(job.source!), job);
+  if (decoded instanceof Unreadable) throw decoded.error;
+  return decoded;
+}

@@ -1,4 +1,5 @@
 import type { Timer } from '../../../env/ports.ts';
+import type { ConsumerRecord } from '../../api/records.ts';
 import type { AnyRecord } from '../../client-env.ts';
 import type { Failure } from '../../consumer/pull-iterator.ts';
 import type { Unreadable } from '../../consumer/record-decoder.ts';
@@ -29,6 +30,8 @@ export class Job {
   state: 'waiting' | 'running' | 'over' = 'waiting';
   /** Undefined while a deserializer works on it. */
   record: AnyRecord | Unreadable | undefined;
+  /** Its bytes, from which `onError` and each retry get a record of their own. */
+  source: ConsumerRecord | undefined;
   /** Its bytes lie in `PartitionJobs.viewed`. */
   isView = false;
   /** It counts in `PartitionJobs.waiting`. */

@@ -11,7 +11,7 @@ import type { GroupDriver, View } from '../group-driver.ts';
 import { HandlerCall } from './handler-call.ts';
 import { HandlerPool, type Outcome, placeOfRecord } from './handler-pool.ts';
 import { JobQueue, type JobQueueDeps } from './job-queue.ts';
-import { JobReader } from './job-reader.ts';
+import { JobReader, readAgain } from './job-reader.ts';
 import type { Job } from './partition-jobs.ts';
 import { ReadPacer } from './read-pacer.ts';
 import type { RunSettings } from './run-options.ts';
@@ -68,6 +68,7 @@ export class RecordRunner implements View {
       logger,
       group: session.group,
       closeTimeoutMs,
+      readAgain: (job) => readAgain(job, deps.decoder),
       onEnded: (call, outcome) => this.#ended(call, outcome),
       onFailed,
     });

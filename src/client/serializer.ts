@@ -6,6 +6,7 @@ import type {
 } from './api/serialization.ts';
 import type { StandardSchemaV1 } from './api/standard-schema.ts';
 import { argumentError, VarveError } from './errors.ts';
+import { asBuffer } from './handed-bytes.ts';
 import { handled, isPromise } from './is-promise.ts';
 import { dropsFields, failure, jsonText, schemaEncoder, wrongType } from './json-encoders.ts';
 import { halfSurrogate, oneOf, onlyKnown } from './options.ts';
@@ -77,14 +78,14 @@ export function encoderOf(serialization: Serialization, what: string): Encoder {
 export function decoderOf(serialization: Serialization, what: string): Decoder {
   switch (serialization) {
     case 'bytes':
-      return (bytes) => bytes;
+      return asBuffer;
     case 'string':
       return decodeUtf8;
     case 'json':
       return decodeJson;
     default:
       return isSerializer(serialization)
-        ? (bytes) => serialization.deserialize(bytes)
+        ? (bytes) => serialization.deserialize(asBuffer(bytes))
         : schemaDecoder(schemaOf(serialization, what));
   }
 }
@@ -113,7 +114,7 @@ export function retriableDecoderOf(serialization: Serialization, what: string): 
   if (typeof serialization === 'string' || !isSerializer(serialization))
     return decoderOf(serialization, what);
   return (bytes) => {
-    const decoded = serialization.deserialize(bytes);
+    const decoded = serialization.deserialize(asBuffer(bytes));
     return isPromise(decoded) ? handled(Promise.resolve(decoded).catch(classify)) : decoded;
   };
 }

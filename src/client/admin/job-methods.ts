@@ -9,6 +9,7 @@ import type { TopicDescription } from '../api/admin-topics.ts';
 import type { CallOptions, Outcome } from '../api/calls.ts';
 import { partsOf } from '../cluster/leader-calls.ts';
 import { argumentError, VarveError } from '../errors.ts';
+import { handedBytes, handedHeaders } from '../handed-bytes.ts';
 import { onlyKnown, text, wholeNumber } from '../options.ts';
 import { Retry } from '../retry.ts';
 import type { AdminCalls } from './admin-calls.ts';
@@ -220,9 +221,9 @@ const jobOf = (source: TopicPartition, job: wire.UnfinishedJob): UnfinishedJob =
   partition: job.partition,
   offset: job.offset,
   timestampMs: job.timestampMs,
-  key: job.key ?? null,
-  value: job.value ?? null,
-  headers: job.headers.map(({ key, value = null }) => ({ key, value })),
+  key: handedBytes(job.key),
+  value: handedBytes(job.value),
+  headers: handedHeaders(job.headers),
   failures: job.failures,
   lastError: job.lastError || null,
   ...(job.stack && { stack: job.stack }),

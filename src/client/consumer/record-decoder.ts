@@ -78,7 +78,8 @@ export class RecordDecoder<K, V> {
   /** Walks a batch; throws `VarveError`. */
   cursorOf(batch: BatchView, reader: PartitionReader): RecordCursor {
     try {
-      return new RecordCursor(batch, { maxDecompressedBytes: this.#maxDecompressedBytes });
+      const maxDecompressedBytes = this.#maxDecompressedBytes;
+      return new RecordCursor(batch, { maxDecompressedBytes, givesBuffers: true });
     } catch (error) {
       throw corruption(error, reader);
     }

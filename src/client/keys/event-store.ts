@@ -16,13 +16,14 @@ import type { EventHeaders, EventOptions } from '../api/keys.ts';
 import type { ConsumerRecord } from '../api/records.ts';
 import type { InputOf, OutputOf, Serialization } from '../api/serialization.ts';
 import { argumentError, VarveError } from '../errors.ts';
+import { handedHeaders } from '../handed-bytes.ts';
 import { abortable, isPromise } from '../is-promise.ts';
 import { loopGuard } from '../loop-guard.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import { Append, type Change, checkedExpected, eventNames } from './append.ts';
 import { Entity } from './entity.ts';
 import { callingJobOf, eraseKey } from './erase.ts';
-import { headersIn, type Key, type PendingBytes, shownKey } from './key-codec.ts';
+import { type Key, type PendingBytes, shownKey } from './key-codec.ts';
 import { POLLS } from './key-stream.ts';
 import { type KeyedTopic, PAGE_EVENTS, type Page } from './keyed-topic.ts';
 
@@ -197,7 +198,7 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
       signal?.throwIfAborted();
       const decoded = abortable(codec.valueOf(record, partition), signal);
       const value = (isPromise(decoded) ? await decoded : decoded) as OutputOf<V>;
-      const headers = headersIn(record);
+      const headers = handedHeaders(record.headers);
       const { offset, timestampMs } = record;
       yield { topic, partition, offset, timestampMs, key, value, headers };
     }

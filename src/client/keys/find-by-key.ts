@@ -6,9 +6,10 @@ import type { ConsumerRecord } from '../api/records.ts';
 import type { Serialization } from '../api/serialization.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError } from '../errors.ts';
+import { handedHeaders } from '../handed-bytes.ts';
 import { abortable } from '../is-promise.ts';
 import { wholeNumber } from '../options.ts';
-import { headersIn, type Key } from './key-codec.ts';
+import type { Key } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
 
 export const findNames = {
@@ -58,7 +59,7 @@ export function findByKey(
     for (const record of best) {
       const { partition, offset, timestampMs } = record;
       const value = await decoded(codec.valueOf(record, partition));
-      const headers = headersIn(record);
+      const headers = handedHeaders(record.headers);
       records.push({
         topic: name,
         partition,

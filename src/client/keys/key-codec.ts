@@ -192,10 +192,6 @@ export class KeyCodec {
 export const shownKey = ({ bytes }: Key): string =>
   JSON.stringify(Buffer.from(bytes.subarray(0, 100)).toString());
 
-/** The headers of a record as the application gets them. */
-export const headersIn = ({ headers }: KeyRecord): RecordHeader[] =>
-  headers.map(({ key, value = null }) => ({ key, value }));
-
 /** `later`, after those of `earlier` whose names it does not have. */
 export const overridden = <Header extends { readonly key: string }>(
   earlier: readonly Header[],

@@ -9,7 +9,7 @@ const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 test('bytes pass as they are, and a string is taken as UTF-8', () => {
   const bytes = new Uint8Array([1, 2]);
   expect(encoderOf('bytes', 'value')(bytes)).toBe(bytes);
-  expect(decoderOf('bytes', 'value')(bytes)).toBe(bytes);
+  expect(decoderOf('bytes', 'value')(bytes)).toEqual(Buffer.of(1, 2));
   expect(text(encoderOf('bytes', 'value')('né'))).toBe('né');
 });
 

@@ -8,7 +8,12 @@ import { keeping } from '../../../src/backup/prune-rules.ts';
 import { type RestoreOptions, restoreBackup } from '../../../src/backup/restore.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
 import type { Client } from '../../../src/client/api/client.ts';
-import type { GetOptions, Store, StoredObject } from '../../../src/object-store/store.ts';
+import {
+  type GetOptions,
+  type Store,
+  type StoredObject,
+  StoreError,
+} from '../../../src/object-store/store.ts';
 import { anotherClient, type ClusterOptions, clientWorld } from '../../support/client-world.ts';
 
 export class MemoryStore implements Store {
@@ -38,6 +43,7 @@ export class MemoryStore implements Store {
 
   async get(name: string, { range }: GetOptions = {}): Promise<Uint8Array | undefined> {
     await this.before('get', name);
+    if (this.archived.has(name)) throw new StoreError(`cannot read ${name}: InvalidObjectState`);
     return this.objects.get(name)?.slice(range?.start, range && range.start + range.length);
   }
 

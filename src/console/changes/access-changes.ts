@@ -73,11 +73,12 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
     const warning = isOwn
       ? ' You are this user, and may be the last one who can manage users.'
       : '';
+    const { force, ...holds } = await endedHolds(admin, { deletedUsers: [user] });
     return {
       summary: `Deletes the user ${user} and its grants, and ends its connections and logins. Its denials stay.${warning}`,
-      ...(await endedHolds(admin, { deletedUsers: [user] })),
+      ...holds,
       typed: user,
-      apply: () => admin.deleteUser(user, { force: true }).then(() => `Deleted ${user}.`),
+      apply: () => admin.deleteUser(user, { force }).then(() => `Deleted ${user}.`),
     };
   }),
 
@@ -88,13 +89,13 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
     if (missed !== undefined) throw new Refusal(400, missed);
     const count = counted(acls.length, 'ACL');
     const whom = wanted.user === '*' ? 'everybody' : principalOf(wanted.user);
-    const holds = await endedHolds(admin, { createdAcls: acls });
+    const { force, ...holds } = await endedHolds(admin, { createdAcls: acls });
     return {
       summary: `Creates ${count} for ${whom}.${wanted.deny ? ' A denial wins over every grant.' : ''}`,
       table: tableOf(acls),
       ...holds,
       warnings: [...(await unknownNames(polling, acls)), ...(holds.warnings ?? [])],
-      apply: () => admin.grant(wanted, { force: true }).then(() => `Created ${count}.`),
+      apply: () => admin.grant(wanted, { force }).then(() => `Created ${count}.`),
     };
   }),
 
@@ -111,11 +112,12 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
     async (filter, { admin }) => {
       const [acl] = await admin.listAcls(filter);
       if (acl === undefined) throw new Refusal(404, 'there is no such ACL');
+      const { force, ...holds } = await endedHolds(admin, { deletedAcls: [acl] });
       return {
         summary: `Deletes this ACL: ${aclText(acl)}. Open connections follow at once.`,
-        ...(await endedHolds(admin, { deletedAcls: [acl] })),
+        ...holds,
         apply: async () =>
-          `Deleted ${counted((await admin.deleteAcls(acl, { force: true })).length, 'ACL')}.`,
+          `Deleted ${counted((await admin.deleteAcls(acl, { force })).length, 'ACL')}.`,
       };
     },
   ),
@@ -195,11 +197,13 @@ const tableOf = (acls: readonly Acl[]): NonNullable<Preview['table']> => [
   ]),
 ];
 
+/** `force` confirms nothing unless the preview shows a loss. */
 async function endedHolds(
   admin: Admin,
   endedBy: Required<RetentionHoldOptions>['endedBy'],
-): Promise<Pick<Preview, 'warnings' | 'typed'>> {
+): Promise<Pick<Preview, 'warnings' | 'typed'> & { readonly force: boolean }> {
   const holds = (await orNothing(admin.listRetentionHolds({ endedBy }))) ?? [];
   const impacts = holds.map((hold) => ({ text: lossOfHold(hold), deletes: true }));
-  return holds.length === 0 ? {} : warningsOf(impacts, holds[0]!.queue);
+  if (holds.length === 0) return { force: false };
+  return { ...warningsOf(impacts, holds[0]!.queue), force: true };
 }

@@ -5,6 +5,7 @@ import type { QuorumApi } from '../controller/api/quorum-api.ts';
 import type { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import type { Finding } from '../controller/repair/situation.ts';
+import { SerialQueue } from '../env/concurrency.ts';
 import type { PauseStats } from '../env/pause-watch.ts';
 import type {
   Clock,
@@ -175,6 +176,8 @@ export interface BrokerServices extends BrokerDeps, BrokerSettings {
   readonly reports: Peers<RepairService>;
   readonly topicPurges: TopicPurges;
   readonly departures: Departures;
+  /** See `UseCase.judgedBy`. */
+  readonly judgedChanges: { readonly rights: SerialQueue; readonly settings: SerialQueue };
   /** When the controller last answered a heartbeat. Infinite on a node that sends none. */
   controllerHeardMs(): number;
   readonly memory: MemoryBudget;
@@ -398,6 +401,7 @@ export function makeServices(
       isActive,
     }),
     departures: new Departures(clock),
+    judgedChanges: { rights: new SerialQueue(), settings: new SerialQueue() },
     controllerHeardMs: life.controllerHeardMs,
     refusals: new RefusalLog(clock, deps.logger),
   };

@@ -36,6 +36,11 @@ export interface UseCase<Args extends readonly unknown[], Result> {
   /** Applications repeat such a change all the time, so the audit log only counts the repeats. */
   readonly isRoutine?: true;
   /**
+   * What `run` judges the change by. A node makes such changes one at a time, as two that are
+   * harmless alone may need a confirmation together.
+   */
+  readonly judgedBy?: keyof BrokerServices['judgedChanges'];
+  /**
    * Stands for `run` in a rehearsal, and changes nothing. Without it, a use case with `changes` ends
    * after its `needs`, and any other one runs.
    */
@@ -128,7 +133,9 @@ async function carryOutChange(
     recordChanges(audit, caller, kind, consequences, undefined);
   };
   try {
-    const result = await carryOut(useCase, context, args);
+    const change = async () => carryOut(useCase, context, args);
+    const queue = useCase.judgedBy && context.judgedChanges[useCase.judgedBy];
+    const result = await (queue ? queue.run(change) : change());
     record(result, useCase.consequences?.(result));
     return result;
   } catch (error) {

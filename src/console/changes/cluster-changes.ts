@@ -91,9 +91,9 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
       summary: `Gives up the data directory of broker ${nodeId}, so that it can start with an empty one.`,
       ...warningsOf(impacts, `broker ${nodeId}`),
       typed: `broker ${nodeId}`,
-      apply: () =>
+      apply: (force = false) =>
         admin
-          .replaceBroker(nodeId, { force: hasLoss(impacts) })
+          .replaceBroker(nodeId, { force: force || hasLoss(impacts) })
           .then(() => `Node ${nodeId} can start empty now.`),
     };
   }),

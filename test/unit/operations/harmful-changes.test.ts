@@ -402,3 +402,30 @@ test('`queue create` leaves alone what it omits', async () => {
   expect(JSON.parse(first.stdout)).toMatchObject({ order: 'key', attempts: 20 });
   expect((await create('')).stdout).toBe(first.stdout);
 });
+
+test('of two changes at once that are harmful only together, one is refused', async () => {
+  const { cluster, context, send } = await consoleWorld();
+  const refusals = async (...changes) =>
+    (await cluster.run(Promise.allSettled(changes))).flatMap(({ reason }) => reason?.code ?? []);
+  let { admin } = context.session;
+  await cluster.run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': -1 } }]));
+  await cluster.run(admin.alterBrokerConfigs({ set: { 'log.retention.ms': -1 } }));
+  await send(3);
+  expect(
+    await refusals(
+      admin.alterConfigs([{ name: 't', unset: ['retention.ms'] }]),
+      admin.alterBrokerConfigs({ set: { 'log.retention.ms': 1000 } }),
+    ),
+  ).toEqual(['POLICY_VIOLATION']);
+
+  await cluster.run(
+    admin.alterConfigs([{ name: 't', set: { 'retention.ms': '7d' } }], { force: true }),
+  );
+  await withWorker(admin, { cluster, context });
+  ({ admin } = context.session);
+  await cluster.run(admin.createUser('second', 'secret'));
+  await cluster.run(admin.grant({ ...WORKER, user: 'second' }));
+  expect(await refusals(admin.deleteUser('worker'), admin.deleteUser('second'))).toEqual([
+    'POLICY_VIOLATION',
+  ]);
+});

@@ -82,7 +82,11 @@ class RequestParser {
     do {
       if (++this.#entries > MAX_ENTRIES)
         throw new CorruptError(`its lists have more than ${MAX_ENTRIES} entries together`);
-      list.push(yield* this.#value(field, format, `${path}[${list.length}]`));
+      const place = `${path}[${list.length}]`;
+      // Only an append has a list of values.
+      if (field.isValue && format === 'json' && reader.isAt('n'))
+        throw new CorruptError(`${place} must not be null; to remove a key, use erase or delete`);
+      list.push(yield* this.#value(field, format, place));
       if (reader.position - this.#stepStart.position > STEP_BYTES) {
         yield (this.#entries - this.#stepStart.entries) * ENTRY_HEAP_BYTES;
         this.#stepStart = { position: reader.position, entries: this.#entries };

@@ -26,6 +26,11 @@ test.each<[Format, string, string | undefined]>([
   expect(stored(record, format)?.toString()).toBe(value);
 });
 
+test('an append refuses null, which readers would take for an erasure or a deletion', () => {
+  expect(() => parsed('Append', '{"values":[1, null]}', 'json')).toThrow('values[1] must not be');
+  expect(parsed('Append', '{"values":[{"a":null},"null"]}', 'json')['values']).toHaveLength(2);
+});
+
 test.each<[Format, string, string]>([
   ['text', '{"vaule":"a"}', 'records[0] has no field "vaule"; it has key, value,'],
   ['text', '{"__proto__":{}}', 'has no field "__proto__"'],

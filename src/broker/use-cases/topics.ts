@@ -38,6 +38,7 @@ import { hasRecords, TOPICS_AT_A_TIME } from './kept-records.ts';
 import { purgeInUse } from './purge-in-use.ts';
 import { RemainingCopies } from './remaining-copies.ts';
 import { onCluster, onTopic, onTopicWithId, toCreate } from './rights.ts';
+import { checkNewTable } from './table-retention.ts';
 import {
   AT_CONTROLLER,
   allowedItems,
@@ -157,8 +158,10 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
       const quota = mutationQuota(context, validateOnly);
       const created = allowedItems(
         topics,
-        ({ name, partitionCount }) =>
-          refusalOf(context, [toCreate(name)]) ?? quota.take(Math.max(partitionCount, 1)),
+        (topic) =>
+          refusalOf(context, [toCreate(topic.name)]) ??
+          checkNewTable(context.metadata.image, topic, validateOnly) ??
+          quota.take(Math.max(topic.partitionCount, 1)),
         (error, { name, partitionCount, replicationFactor }) => ({
           name,
           error,

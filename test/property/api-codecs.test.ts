@@ -180,6 +180,8 @@ const kinds: Kind[] = [
           chargedBytes: int64,
           announcedBytes: int32,
           hasWindow: fc.boolean(),
+          tombstonesFrom: fc.maxSafeNat(),
+          compactedTo: fc.maxSafeNat(),
         }),
       ),
     }),

@@ -156,7 +156,10 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
             meters.fetched(each, each.batches);
             refusals.notePartition('Fetch', each, each);
           }
-          return sink.send(fetched);
+          const tellsGaps = metadataLevel(context.metadata.image) >= GAP_CAUSES_LEVEL;
+          return sink.send(
+            tellsGaps ? fetched : fetched.map((each) => ({ ...each, compaction: undefined })),
+          );
         },
         end: () => sink.end(),
         failed: (error) => sink.failed(error),

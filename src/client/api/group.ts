@@ -24,8 +24,8 @@ export interface GroupConsumerOptions<
   readonly from?: 'earliest' | 'latest';
   /**
    * What to do when the log no longer has the group's offset. By default the member fails if
-   * retention has deleted unread records, and otherwise goes on at the oldest record. `error` always
-   * fails, and the others go on with a warning.
+   * retention has deleted unread records, or compaction unread tombstones, and otherwise goes on at
+   * the oldest record. `error` always fails, and the others go on with a warning.
    */
   readonly onOutOfRange?: 'error' | 'earliest' | 'latest';
   /**

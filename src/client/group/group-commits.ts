@@ -1,6 +1,6 @@
 import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
 import { VarveError } from '../errors.ts';
-import { MAX_METADATA_BYTES, type StoredOffset, toStored } from './group-offset.ts';
+import { MAX_METADATA_BYTES, type StoredOffset, toStored, withSeenTo } from './group-offset.ts';
 import type { HeldPartition } from './held-partition.ts';
 
 type Send = (commits: readonly OffsetCommit[]) => Promise<void>;
@@ -97,12 +97,13 @@ export class GroupCommits {
     // A commit that fails may have been stored all the same.
     for (const { held } of due) held.stored = undefined;
     await send(
-      due.map(({ held: { topic, topicId, partition, leaderEpoch }, now }) => ({
+      due.map(({ held: { topic, topicId, partition, leaderEpoch, tombstonesSeenTo }, now }) => ({
         topic,
         topicId,
         partition,
         leaderEpoch,
-        ...now,
+        offset: now.offset,
+        metadata: this.#maxMetadataBytes > 0 ? withSeenTo(now.metadata, tombstonesSeenTo) : '',
       })),
     );
     for (const { held, now } of due) held.stored = now;

@@ -2,6 +2,7 @@ import { type AsyncScope, currentScopes, runInScope } from '../../env/async-scop
 import type { Timer } from '../../env/ports.ts';
 import type { Warning } from '../../model/client-warnings.ts';
 import type { TopicPartition } from '../../model/ids.ts';
+import type { FetchedPartition } from '../../rpc/api/log-messages.ts';
 import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
 import type { GroupConsumerOptions } from '../api/group.ts';
 import type { Serialization } from '../api/serialization.ts';
@@ -18,7 +19,7 @@ import { GroupSession, type MemberClaim } from './group-session.ts';
 import { type GroupDeps, GroupStart } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
 import { LateCommits } from './late-commit.ts';
-import { checkGap } from './lost-records.ts';
+import { checkGap, missedTombstones } from './lost-records.ts';
 import { MemberState, type Step } from './member-state.ts';
 
 type Options = GroupConsumerOptions<Serialization, Serialization>;
@@ -88,7 +89,10 @@ export class GroupDriver {
     const check = settings.stopsAtLoss
       ? (reader: PartitionReader) => checkGap(deps.admin, settings.session.group, reader, held.all)
       : undefined;
-    this.fetcher = new Fetcher(fetching, env, { ...deps, isAssigned: true, checkGap: check }, held);
+    const checkResponse = (reader: PartitionReader, fetched: FetchedPartition): void =>
+      this.#checkTombstones(reader as HeldPartition, fetched);
+    const checks = { checkGap: check, checkResponse };
+    this.fetcher = new Fetcher(fetching, env, { ...deps, isAssigned: true, ...checks }, held);
     this.start = new GroupStart(this.settings, options.topics, deps);
     this.commits = new GroupCommits(
       () => held.all,
@@ -262,6 +266,19 @@ export class GroupDriver {
         this.#sessionEnded(error);
       },
     });
+  }
+
+  /** @throws VarveError if the group has missed deletions, and may not go on without them */
+  #checkTombstones(
+    held: HeldPartition,
+    { tombstonesFrom, compactedTo = 0 }: FetchedPartition,
+  ): void {
+    if (tombstonesFrom === undefined || !held.missesTombstones(tombstonesFrom, compactedTo)) return;
+    const { stopsAtLoss, fetching, session } = this.settings;
+    const err = missedTombstones(session.group, held);
+    if (stopsAtLoss || fetching.onOutOfRange === 'error') throw err;
+    held.tombstonesSeenTo = tombstonesFrom;
+    this.#warn(err, 'records were deleted before they were read; reading on without them');
   }
 
   #sessionEnded(reason: unknown): void {

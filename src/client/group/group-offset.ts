@@ -57,6 +57,20 @@ export function fromStored({ offset, metadata }: StoredOffset): GroupOffset {
   return { end: offset + Number(length), pending: gaps.map((gap) => offset + gap) };
 }
 
+/** In a compacted topic, the text begins with `HeldPartition.tombstonesSeenTo`. */
+const SEEN = /^varve:seen=(\d{1,15});/;
+
+export const withSeenTo = (metadata: string, seenTo: number | undefined): string =>
+  seenTo === undefined ? metadata : `varve:seen=${seenTo};${metadata}`;
+
+export function splitSeenTo(text: string): { metadata: string; seenTo: number | undefined } {
+  const [prefix = '', digits] = SEEN.exec(text) ?? [];
+  return {
+    metadata: text.slice(prefix.length),
+    seenTo: digits === undefined ? undefined : +digits,
+  };
+}
+
 const numbersOf = (list = ''): number[] => (LIST.test(list) ? list.split(',').map(Number) : []);
 
 export const packedGaps = (gaps: readonly number[]): string =>

@@ -1,6 +1,6 @@
 import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
 import { type BatchRange, PartitionReader } from '../consumer/partition-reader.ts';
-import { fromStored, type GroupOffset, type StoredOffset } from './group-offset.ts';
+import { fromStored, type GroupOffset, type StoredOffset, splitSeenTo } from './group-offset.ts';
 
 /** A call of a handler, or a pass through the body of a loop. */
 export interface Work {
@@ -41,6 +41,11 @@ export class HeldPartition extends PartitionReader {
   isLost = false;
   /** What the coordinator has; undefined if that is not known. */
   stored: StoredOffset | undefined;
+  /**
+   * The group needs no tombstone below it: the records that those delete were gone when it began.
+   * Undefined if the topic is not compacted, and until the first response where the group begins.
+   */
+  tombstonesSeenTo: number | undefined;
   /** The work that the member waits for before it gives up the partition. */
   awaitedCount = 0;
   /** By offset. They outlive the jobs of `run`, so that a pause or `giveUp` does not reset them. */
@@ -69,11 +74,13 @@ export class HeldPartition extends PartitionReader {
   /** @param start counts if the group has no offset for the partition */
   constructor(assigned: AssignedPartition, start: number, rules: HeldRules) {
     const { topicId, committedOffset, committedMetadata } = assigned;
-    const stored = { offset: committedOffset, metadata: committedMetadata };
+    const { metadata, seenTo } = splitSeenTo(committedMetadata);
+    const stored = { offset: committedOffset, metadata };
     const position = committedOffset < 0 ? start : committedOffset;
     super(assigned, topicId, { position, endOffset: Number.POSITIVE_INFINITY });
     const { end, pending } = fromStored({ ...stored, offset: position });
     this.isPaused = true;
+    this.tombstonesSeenTo = seenTo;
     // Text of another application stays until the offset moves.
     this.stored = pending.length > 0 ? stored : { ...stored, metadata: '' };
     this.#rules = rules;
@@ -105,6 +112,16 @@ export class HeldPartition extends PartitionReader {
       this.#replacedFrom(from);
     }
     if (nextOffset >= this.#reached) this.#leaderEpoch = Math.max(known, leaderEpoch);
+  }
+
+  /**
+   * Takes note of how far compaction had come at a response. True if it has dropped tombstones that
+   * the group needs, and has not fetched.
+   */
+  missesTombstones(tombstonesFrom: number, compactedTo: number): boolean {
+    if (this.tombstonesSeenTo === undefined || this.fetchOffset === 0)
+      this.tombstonesSeenTo = Math.max(tombstonesFrom, compactedTo);
+    return tombstonesFrom > Math.max(this.tombstonesSeenTo, this.fetchOffset);
   }
 
   /** Rises when the queued records are taken back. */
@@ -230,6 +247,7 @@ export class HeldPartition extends PartitionReader {
 
   /** All records from `offset` on come, and none before it. */
   seek(offset: number): void {
+    if (offset !== this.position) this.tombstonesSeenTo = undefined;
     this.#leaderEpoch = undefined;
     this.#open.clear();
     this.#again.clear();

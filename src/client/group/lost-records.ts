@@ -34,9 +34,17 @@ export async function checkGap(
     Map.groupBy(new Set([reader, ...passed]), ({ topic }) => topic),
     ([topic, some]) => `--topic ${topic}:${some.map(({ partition }) => partition).join()}`,
   );
-  const name = /^[\w.][\w.-]*$/.test(group) ? group : `'${group.replaceAll("'", "'\\''")}'`;
   throw new VarveError(
     'OFFSET_OUT_OF_RANGE',
-    `retention has deleted offsets ${reader.position} to ${harmlessFrom - 1} of ${partitionName(reader)} before the group has read them; to go on without them, stop its members and run "varve group reset ${name} ${choices.join(' ')} --to earliest"`,
+    `retention has deleted offsets ${reader.position} to ${harmlessFrom - 1} of ${partitionName(reader)} before the group has read them; to go on without them, stop its members and run "varve group reset ${quoted(group)} ${choices.join(' ')} --to earliest"`,
   );
 }
+
+export const missedTombstones = (group: string, reader: TopicPartition): VarveError =>
+  new VarveError(
+    'OFFSET_OUT_OF_RANGE',
+    `compaction has dropped tombstones of ${partitionName(reader)} that the group has not read within delete.retention.ms, so deleted keys would stay; stop its members, clear what they have built from the topic, and run "varve group reset ${quoted(group)} --topic ${reader.topic} --to earliest". To go on without the deletions, pass \`onOutOfRange: 'earliest'\``,
+  );
+
+const quoted = (group: string): string =>
+  /^[\w.][\w.-]*$/.test(group) ? group : `'${group.replaceAll("'", "'\\''")}'`;

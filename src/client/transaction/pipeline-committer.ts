@@ -4,6 +4,7 @@ import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';
 import { type FailedRecord, VarveError } from '../errors.ts';
 import type { Committer } from '../group/group-commits.ts';
 import type { GroupDriver } from '../group/group-driver.ts';
+import { withSeenTo } from '../group/group-offset.ts';
 import type { HeldPartition } from '../group/held-partition.ts';
 import type { ClientLogger } from '../warnings.ts';
 import { finishedTo, type PipelineResults, type Share } from './pipeline-results.ts';
@@ -130,14 +131,11 @@ export class PipelineCommitter implements Committer {
     const { transactor, results, group } = this.#deps;
     const { claim } = this.#deps.member();
     if (claim === undefined || shares.length === 0) return false;
-    const offsets = shares.map(({ held: { topic, topicId, partition, leaderEpoch }, offset }) => ({
-      topic,
-      topicId,
-      partition,
-      offset,
-      leaderEpoch,
-      metadata: '',
-    }));
+    const offsets = shares.map(({ held, offset }) => {
+      const { topic, topicId, partition, leaderEpoch, tombstonesSeenTo } = held;
+      const metadata = withSeenTo('', tombstonesSeenTo);
+      return { topic, topicId, partition, offset, leaderEpoch, metadata };
+    });
     void writes.add(() =>
       transactor.storeOffsets(group, offsets, claim, writes.signal).catch(unlessRebalancing),
     );

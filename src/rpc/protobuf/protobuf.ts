@@ -398,7 +398,7 @@ export class ProtobufWriter {
   /** Writes an `optional` field, unless its value is undefined. */
   presentIntegerField(field: number, value: number | undefined): void {
     if (value === undefined) return;
-    this.#byte(integerTag(field));
+    this.#integer(integerTag(field));
     this.#integer(value);
   }
 

@@ -1,0 +1,117 @@
+import { expect, test } from 'vitest';
+import { groupWorld, T0 } from './group-world.ts';
+
+const DAY_MS = 86_400_000;
+
+/** A table, and a group that keeps a copy of it. */
+async function copiedTable() {
+  const world = await groupWorld();
+  const { admin, client, run, pass } = world;
+  const configs = {
+    'delete.retention.ms': '1m',
+    'max.compaction.lag.ms': '10m',
+    'segment.ms': '1m',
+  };
+  await run(admin.createTable('users', { configs }));
+  const table = client.table('users', { value: 'json' });
+  const place = { ...T0, topic: 'users' };
+  const join = (options = {}) => world.join({ topics: ['users'], key: 'string', ...options });
+  const copy = new Map();
+  return {
+    ...world,
+    copy,
+    place,
+    join,
+    put: (key) => run(table.put(key, 1)),
+    remove: (key) => run(table.delete(key)),
+    async dropTombstones() {
+      const droppedTo = async () =>
+        (await run(admin.listOffsets([{ ...place, at: 'earliest' }])))[0].tombstonesFrom;
+      const before = await droppedTo();
+      for (let ms = 0; (await droppedTo()) === before; ms += 700_000) {
+        expect(ms).toBeLessThan(DAY_MS);
+        await run(table.put('busy', 1));
+        await pass(700_000);
+      }
+    },
+    async sync(options = {}) {
+      const member = join(options);
+      const running = member.run(({ key, value }) => {
+        if (value === null) copy.delete(key);
+        else copy.set(key, value);
+      });
+      running.catch(() => {});
+      await pass(5_000);
+      await run(member.close());
+      await running;
+    },
+  };
+}
+
+async function missed() {
+  const world = await copiedTable();
+  await world.put('ann');
+  await world.sync();
+  await world.remove('ann');
+  await world.dropTombstones();
+  return world;
+}
+
+test('a group that has missed a deletion fails, until it is reset', async () => {
+  const { admin, run, place, copy, sync } = await missed();
+  for (const _ of ['first start', 'restart'])
+    await expect(sync()).rejects.toMatchObject({
+      code: 'OFFSET_OUT_OF_RANGE',
+      message: expect.stringContaining('"varve group reset g --topic users --to earliest"'),
+    });
+  copy.clear();
+  await run(admin.resetGroupOffsets('g', [{ ...place, to: 'earliest' }]));
+  await sync();
+  expect([...copy.keys()]).toEqual(['busy']);
+});
+
+test('with `onOutOfRange` it goes on, and warns once', async () => {
+  const { copy, sync, warnings } = await missed();
+  await sync({ onOutOfRange: 'earliest' });
+  await sync();
+  expect([...copy.keys()]).toEqual(['ann', 'busy']);
+  expect(warnings()).toEqual([expect.stringContaining('deleted before they were read')]);
+});
+
+test('a group goes on if it has read the tombstones, or was reset', async () => {
+  const { admin, run, place, put, remove, sync, dropTombstones, warnings } = await copiedTable();
+  await put('ann');
+  await remove('ann');
+  await sync();
+  await dropTombstones();
+  await sync();
+  await run(admin.resetGroupOffsets('g', [{ ...place, to: { offset: 1 } }]));
+  await sync();
+  expect(warnings()).toEqual([]);
+});
+
+test('a group that starts from nothing may restart while it catches up', async () => {
+  const { admin, run, join, put, remove, copy, sync, dropTombstones } = await copiedTable();
+  for (const key of ['bob', 'cy', 'ann']) await put(key);
+  await remove('ann');
+  await dropTombstones();
+  const member = join();
+  const { value: first } = await run(member[Symbol.asyncIterator]().next());
+  await run(member.commit(first));
+  await run(member.close());
+  expect((await run(admin.describeGroup('g'))).partitions[0].offset).toBe(1);
+  await sync();
+  expect([...copy.keys()]).toEqual(['cy', 'busy']);
+});
+
+test('a pipeline that has missed a deletion fails', async () => {
+  const { client, run, pass, failure, put, remove, dropTombstones } = await copiedTable();
+  const start = () => client.pipeline({ group: 'p', topics: ['users'] }, () => {});
+  await put('ann');
+  const pipeline = start();
+  await pass(10_000);
+  await run(pipeline.close());
+  await remove('ann');
+  await dropTombstones();
+  expect(await failure(start().done)).toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' });
+});

@@ -111,7 +111,9 @@ async function changeQueue(
   const addsTopics = addedTopics(step).length > 0;
   const remove = () => removeTopics.length > 0 && admin.alterQueue(name, { removeTopics }, call);
   if (!addsTopics) await remove();
-  const changes = overrides(step, (await admin.describeQueue(name, call)).altered);
+  const { altered = [] } = await admin.describeQueue(name, call);
+  // `createQueue` does not change the dead-letter topic either.
+  const changes = overrides(step, [...altered, 'deadLetters']);
   if (Object.keys(changes).length > 0) await admin.alterQueue(name, changes, { ...call, force });
   // The plan has decided the filter, and has given the warnings.
   await admin.createQueue(name, explicitSpec(step), { ...call, onWarning: () => {} });

@@ -85,6 +85,7 @@ export const WARNING_PHRASES = [
   // Admin
   'keeps its filter, which this call omits',
   'loses its filter, which this call omits',
+  'keeps its dead letters in',
   'a history waits to be undeleted',
   'and this client could not set it',
   'exists, and this call has raised',

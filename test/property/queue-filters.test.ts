@@ -32,20 +32,21 @@ test('covers and unionOf agree with the records that filters match', () => {
   );
 });
 
-test('while two versions start in any order, the queue keeps the jobs of the newer one', () => {
+test('a version that starts again takes no jobs from the queue', () => {
   const versions = fc.uniqueArray(filters, {
     minLength: 2,
-    maxLength: 20,
+    maxLength: 16,
     selector: canonicalFilter,
   });
   fc.assert(
-    fc.property(versions, fc.array(fc.constantFrom(-1, -2)), (all, starts) => {
+    fc.property(versions, fc.array(fc.integer({ min: -16, max: -1 })), (all, starts) => {
       let state = all.reduce((queue, next) => declareFilter(queue, next, false), {
         filter: all[0],
       });
       for (const version of starts) {
-        state = declareFilter(state, all.at(version), false);
-        expect(jobsOf(state.filter).isSupersetOf(jobsOf(all.at(-1)))).toBe(true);
+        const before = jobsOf(state.filter);
+        state = declareFilter(state, all.at(version % all.length), false);
+        expect(jobsOf(state.filter).isSupersetOf(before)).toBe(true);
       }
     }),
   );

@@ -41,7 +41,7 @@ export async function checkNoJobsIn(
 /** The end of a hold on retention needs a confirmation, and so does a filter that drops jobs. */
 export async function checkKeptJobs(
   context: Context,
-  { name, holdRetention, filter, force }: AlterQueueRequest,
+  { name, holdRetention, filter, deadLetters, force }: AlterQueueRequest,
 ): Promise<void> {
   const { image } = context.metadata;
   const queue = image.queues.get(name);
@@ -53,6 +53,13 @@ export async function checkKeptJobs(
     if (count > 0 || !isComplete)
       losses.push(
         `queue ${name} drops the waiting jobs that the new filter leaves out; it keeps them after "varve cluster upgrade"`,
+      );
+  }
+  if (deadLetters && deadLetters !== queue.deadLetters && topicByName(image, queue.deadLetters)) {
+    const { count } = await context.deadLetters.calls.count(name);
+    if (count > 0)
+      losses.push(
+        `queue ${name} forgets ${counted(count, 'dead letter')} in ${queue.deadLetters}; redrive or discard them first`,
       );
   }
   demandConfirmation(losses);

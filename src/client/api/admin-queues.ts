@@ -26,7 +26,7 @@ export interface QueueSpec {
   /** The queue passes over all other records. */
   readonly filter?: JobFilter;
   /**
-   * True narrows the filter even if the queue had this one before its current one. Otherwise such a
+   * True narrows the filter even if the queue had this one before. Otherwise such a
    * call counts as that of an old instance during a deploy.
    */
   readonly force?: boolean;
@@ -302,14 +302,15 @@ export interface QueueMethods {
   /**
    * Creates a queue, or gives an existing one these settings. Those that are left out keep their
    * values; `null`, `order: 'none'` and `filter: {}` remove one. An existing queue also keeps its
-   * other topics, its pause, and what `alterQueue` has set. No filter drops a job that waits, and an
-   * earlier filter does not narrow a newer one.
+   * other topics, its dead-letter topic, its pause, and what `alterQueue` has set. No filter drops a
+   * job that waits, and one that was declared before can only widen the queue.
    */
   createQueue(name: string, spec: QueueSpec, options?: CreateQueueOptions): Promise<QueueSettings>;
 
   /**
    * Changes only the settings that it names, all or none. They then hold against `createQueue`
-   * until they are set to null. `holdRetention: false` needs `force`.
+   * until they are set to null. `holdRetention: false` needs `force`, and so does another
+   * `deadLetters` while there are dead letters.
    */
   alterQueue(
     name: string,

@@ -15,13 +15,15 @@ export interface Declaration {
   readonly left: readonly string[];
   /** The settings that keep the value of an `alterQueue`. */
   readonly overruled: readonly string[];
+  /** Empty if the request names none. */
+  readonly deadLetters: string;
 }
 
 /** What the caller of `createQueue` may not expect of a queue that existed before. */
 export function* warningsOfDeclaration(
   image: MetadataImage,
   before: QueueImage,
-  { filter, isFilterImplied, left, overruled }: Declaration,
+  { filter, isFilterImplied, left, overruled, deadLetters }: Declaration,
 ): Generator<Warning | QueueNote> {
   const { name } = before;
   const after = image.queues.get(name)!;
@@ -29,6 +31,8 @@ export function* warningsOfDeclaration(
     yield `queue ${name} goes on reading topic ${topic}, which this call does not name; to take it away, run: varve queue alter ${name} --remove-topic ${topic}`;
   for (const setting of overruled)
     yield `queue ${name} keeps the value of ${setting} that alterQueue has set; to let createQueue set it again, run: varve queue alter ${name} --unset ${setting}`;
+  if (deadLetters && deadLetters !== after.deadLetters)
+    yield `queue ${name} keeps its dead letters in ${after.deadLetters}; to change that, run: varve queue alter ${name} --dead-letters ${deadLetters.slice(0, 300)}`;
   if (!filter && !after.altered?.includes('filter') && !covers(after.filter, ALL_RECORDS))
     yield `queue ${name} keeps its filter, which this call omits; to remove it, pass \`filter: {}\`, or run: varve queue alter ${name} --unset filter`;
   if (isFilterImplied && !covers(before.filter, ALL_RECORDS) && covers(after.filter, ALL_RECORDS))

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { QueueImage } from '../../metadata/queues.ts';
-import { canonicalFilter, type QueueFilter, unionOf } from '../../model/queue-filter.ts';
+import { canonicalFilter, covers, type QueueFilter, unionOf } from '../../model/queue-filter.ts';
 import { faultOf } from './queue-settings.ts';
 
 const MAX_FILTERS = 16;
@@ -10,11 +10,10 @@ const hashOf = (filter: QueueFilter): number =>
   createHash('sha256').update(canonicalFilter(filter)).digest().readUIntBE(0, 6);
 
 /**
- * Decides the filter of a queue that a service declares again. During a deploy an old instance may
- * start last. Its filter, which the queue knows from before, must not drop the new version's jobs.
+ * Decides the filter of a queue that a service declares again. During a deploy any version may start
+ * last. So a filter that the queue has seen before can only widen it.
  *
- * @param force makes the declared filter the newest
- * @returns in `older` the declared filter, if it is that of an old instance
+ * @returns in `older` the declared filter, if it only widens
  */
 export function declareFilter(
   { filter: current, filterHistory: history = [hashOf(current)] }: FilterState,
@@ -22,16 +21,11 @@ export function declareFilter(
   force: boolean,
 ): Required<FilterState> & { readonly older?: QueueFilter } {
   const hash = hashOf(declared);
-  const rank = history.indexOf(hash);
-  if (rank < 0 || force) {
-    const filterHistory = [...history.filter((each) => each !== hash), hash].slice(-MAX_FILTERS);
-    return { filter: declared, filterHistory };
-  }
-  // A filter that nobody has declared, such as a union, gives way only to the newest.
-  const currentRank = history.indexOf(hashOf(current));
-  const isOlder = rank < (currentRank < 0 ? history.length - 1 : currentRank);
-  if (!isOlder) return { filter: declared, filterHistory: history };
-  // After a rollback, the old version needs its own jobs again.
+  if (!history.includes(hash))
+    return { filter: declared, filterHistory: [...history, hash].slice(-MAX_FILTERS) };
+  // No version has asked for all records: an operator has left the filter to the next declaration.
+  const isUnset = covers(current, ALL_RECORDS) && !history.includes(hashOf(current));
+  if (force || isUnset) return { filter: declared, filterHistory: history };
   const union = unionOf(current, declared);
   const filter = union && !faultOf(union) ? union : current;
   return { filter, filterHistory: history, older: declared };

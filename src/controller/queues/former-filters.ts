@@ -35,13 +35,14 @@ export function formerFiltersAfter(
   if (metadataLevel(image) < KEPT_JOBS_LEVEL) return [];
   const isLeftOut = (each: FormerFilter): boolean => !covers(filter, each.filter);
   const before = (queue.formerFilters ?? []).filter(isLeftOut);
+  const settle = settlerOf(queue, backlogs);
   if (older !== undefined) {
+    const kept = before.flatMap(settle);
     const isTaken = (each: FormerFilter): boolean => !each.ends && covers(each.filter, older);
-    return [{ filter }, ...before].some(isTaken) ? before : [...before, { filter: older }];
+    return [{ filter }, ...kept].some(isTaken) ? kept : [...kept, { filter: older }];
   }
   const open = partitionsOf(image, queue).map((place) => ({ ...place, offset: OPEN_END }));
   const ended = [...before, ...[{ filter: queue.filter }].filter(isLeftOut)];
-  const settle = settlerOf(queue, backlogs);
   const after = ended
     .flatMap((each: FormerFilter) => (each.ends ? settle(each) : [{ ...each, ends: open }]))
     .filter(({ ends }) => ends!.length > 0);

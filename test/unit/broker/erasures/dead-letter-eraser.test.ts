@@ -42,8 +42,8 @@ test('they leave the redriven jobs, and the part of the dead letters that the re
 });
 
 test('they leave the dead letters of a deleted queue, and those of a queue that has read them', async () => {
-  const world = await withDeadSecret({ deadLetters: 'failed' });
-  await world.run(world.admin.createQueue('watch', { topics: ['failed'] }));
+  const world = await withDeadSecret();
+  await world.run(world.admin.createQueue('watch', { topics: ['q.dead-letters'] }));
   await world.rejectAll('watch');
   await world.run(world.admin.deleteQueue('q', { force: true }));
   await world.erase('a');

@@ -23,11 +23,44 @@ test('an old instance that restarts during a deploy drops no job of the new vers
   expect(await declare({ ...only('charge'), force: true })).toMatchObject(only('charge'));
 });
 
+test('a kind of job that was removed and added again survives the restart of an old instance', async () => {
+  const { declare, sendKind, work, pass } = await world(only('paid', 'refunded'));
+  await declare(only('paid'));
+  await declare(only('paid', 'refunded'));
+  await declare(only('paid'));
+  await sendKind('refunded');
+  const { seen } = work();
+  await pass(500);
+  expect(seen).toEqual(['refunded#1']);
+});
+
+test('a declaration sets the filter again once an operator has unset it', async () => {
+  const { declare, admin, run } = await world(only('charge'));
+  await declare(only('charge', 'refund'));
+  await run(admin.alterQueue('q', only('void')));
+  await run(admin.alterQueue('q', { filter: null }));
+  expect(await declare(only('charge', 'refund'))).toMatchObject(only('charge', 'refund'));
+});
+
+test('a deploy that names another topic for dead letters keeps those that there are', async () => {
+  const { declare, sendKind, client, admin, run, failure, pass, warnings } = await world();
+  await sendKind('charge');
+  void client.queue('q').run((job) => job.reject('no'));
+  await pass(1_000);
+  expect(await declare({ deadLetters: 'other' })).toMatchObject({ deadLetters: 'q.dead-letters' });
+  expect((await run(admin.describeQueue('q'))).dead).toBe(1);
+  expect(warnings().join()).toContain('varve queue alter q --dead-letters other');
+  const move = () => admin.alterQueue('q', { deadLetters: 'other' });
+  expect(await failure(move())).toMatchObject({ reason: 'unconfirmed' });
+  await run(admin.discardDeadLetters('q', { all: true }));
+  expect(await run(move())).toMatchObject({ deadLetters: 'other' });
+});
+
 test('a rollback gets its own jobs back, and keeps those of the newer version', async () => {
   const { declare } = await world(only('charge', 'void'));
   await declare(only('charge', 'refund'));
   expect(await declare(only('void', 'charge'))).toMatchObject(only('charge', 'refund', 'void'));
-  expect(await declare(only('charge', 'refund'))).toMatchObject(only('charge', 'refund'));
+  expect(await declare(only('charge', 'refund'))).toMatchObject(only('charge', 'refund', 'void'));
 });
 
 test.each(['createQueue', 'alterQueue'])(
@@ -72,7 +105,7 @@ test('a rollback gets its jobs even if no single filter takes those of both vers
   await declare({ filter: { key: 'eu.*' } });
   await declare(only('charge'));
   await sendKind('charge');
-  await declare({ filter: { key: 'eu.*' } });
+  await declare({ filter: { key: 'eu.*' }, force: true });
   await send(['late'], { headers: { kind: 'charge' } });
   const { seen } = work();
   await pass(500);

@@ -31,7 +31,7 @@ test('dead letters never expire, unless their topic has a retention of its own',
   await run(admin.createTopic({ name: 'plain' }));
   await run(admin.createTopic({ name: 'brief', configs: { 'retention.ms': 1_000 } }));
   const retentionOf = async (deadLetters) => {
-    await run(admin.createQueue('q', { topics: ['t'], deadLetters }));
+    await run(admin.createQueue(`to-${deadLetters}`, { topics: ['t'], deadLetters }));
     const [{ entries }] = await run(admin.describeConfigs([deadLetters]));
     return entries.find(({ name }) => name === 'retention.ms').value;
   };

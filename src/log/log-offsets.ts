@@ -229,9 +229,9 @@ export class LogOffsets {
     this.#tombstonesFrom = max(this.#tombstonesFrom, before);
   }
 
-  /** The leader has compacted the records before `end`, before this log got them. */
+  /** The leader may have dropped tombstones before `end`, before this log got them. */
   copiedCompacted(end: Offset): void {
-    this.#tombstonesFrom = end;
+    this.#tombstonesFrom = max(this.#tombstonesFrom, end);
   }
 
   // Truncation: `truncating`, then `cutAt` or `restarted`, then `truncated`

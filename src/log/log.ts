@@ -434,6 +434,7 @@ export class Log {
    * of the current leader. Batches from a leader may carry older epochs.
    *
    * @param content the decompressed payload of the first batch, if the caller has it
+   * @param tombstonesFrom that of the log from which the batches are copied, if it is known
    */
   // Hot path: nothing is awaited.
   append(
@@ -441,6 +442,7 @@ export class Log {
     epoch: LeaderEpoch,
     origin: AppendOrigin,
     content?: Uint8Array,
+    tombstonesFrom?: number,
   ): AppendOutcome {
     const unavailable = this.#refusal(Errors.KAFKA_STORAGE_ERROR);
     if (unavailable !== null) return unavailable;
@@ -458,7 +460,14 @@ export class Log {
       if (!this.#shared.space.takeFromReserve(records.length, this.diskUseOf(records), isFollower))
         return { ok: false, error: Errors.DISK_FULL, detail: shortage };
     }
-    const outcome = this.#appender.append(records, epoch, origin, this.#state.config, content);
+    const outcome = this.#appender.append(
+      records,
+      epoch,
+      origin,
+      this.#state.config,
+      content,
+      tombstonesFrom,
+    );
     if (outcome.ok && !outcome.duplicate) this.#shared.flusher.schedule(this.writer);
     this.#memory.charge();
     return outcome;

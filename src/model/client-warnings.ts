@@ -84,6 +84,7 @@ export const WARNING_PHRASES = [
   'all instances stand by while their topic is missing',
   // Admin
   'keeps its filter, which this call omits',
+  'keeps the jobs of its other filter',
   'loses its filter, which this call omits',
   'keeps its dead letters in',
   'a history waits to be undeleted',
@@ -113,11 +114,7 @@ export const WARNING_PHRASES = [
  * What a node says when `createQueue` has kept something that the call would lose. A service would
  * hear it at each start, so only a caller that asks is told.
  */
-export const QUEUE_NOTE_PHRASES = [
-  'goes on reading topic',
-  'keeps the value of',
-  'keeps the jobs of its newer filter',
-] as const;
+export const QUEUE_NOTE_PHRASES = ['goes on reading topic', 'keeps the value of'] as const;
 
 /** A text that has one of the phrases. */
 type With<Phrases extends readonly string[]> = `${string}${Phrases[number]}${string}`;

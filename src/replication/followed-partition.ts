@@ -105,13 +105,13 @@ export class FollowedPartition {
   /** Applies a push of the current session. The caller handles a divergence. */
   // Hot path: called once for each partition and message. It reads no record.
   take(push: ReplicaPush): AfterPush {
-    const { records, errorCode, logStartOffset, hasClaimedTimes } = push;
+    const { records, errorCode, logStartOffset } = push;
     const { partition } = this;
     if (errorCode !== Errors.NONE.code) return 'try later';
     // Before the records, so that no checkpoint has those alone.
     if (push.arrivals !== undefined) partition.log.arrivals = push.arrivals;
     for (const bytes of records) {
-      const outcome = this.#append(bytes, hasClaimedTimes);
+      const outcome = this.#append(bytes, push);
       if (!outcome.ok) {
         const isElsewhere = outcome.error === Errors.OFFSET_OUT_OF_RANGE;
         if (isElsewhere && this.#beginsWithin(bytes, logStartOffset)) return 'begin with it';
@@ -144,12 +144,12 @@ export class FollowedPartition {
     this.#raiseStart();
   }
 
-  #append(bytes: Uint8Array, hasClaimedTimes: boolean): AppendOutcome {
+  #append(bytes: Uint8Array, push: ReplicaPush): AppendOutcome {
     const { partition } = this;
-    const outcome = partition.follower.append(bytes, hasClaimedTimes);
+    const outcome = partition.follower.append(bytes, push);
     if (outcome.ok || outcome.error !== Errors.OFFSET_OUT_OF_RANGE) return outcome;
     const missing = batchesFrom(bytes, partition.log.logEndOffset);
-    return missing === undefined ? outcome : partition.follower.append(missing, hasClaimedTimes);
+    return missing === undefined ? outcome : partition.follower.append(missing, push);
   }
 
   /**
@@ -168,13 +168,14 @@ export class FollowedPartition {
    * log has no records from there on. The records before the leader's start are deleted as soon as
    * the batch is flushed.
    */
-  async beginWith({ records, hasClaimedTimes }: ReplicaPush): Promise<void> {
+  async beginWith(push: ReplicaPush): Promise<void> {
     const { partition } = this;
+    const { records } = push;
     const { baseOffset } = new BatchView(records[0]!, 0);
     await partition.follower.truncate(() => partition.log.truncateFullyAndStartAt(baseOffset));
     // If this broker has become the leader meanwhile, it refuses the batches and does not need
     // them.
-    for (const bytes of records) partition.follower.append(bytes, hasClaimedTimes);
+    for (const bytes of records) partition.follower.append(bytes, push);
   }
 
   /** Tries to restart the log at the local start of the leader's. */

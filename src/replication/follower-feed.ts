@@ -1,6 +1,7 @@
 import type { Timers } from '../env/ports.ts';
 import type { Arrivals } from '../log/arrivals.ts';
 import type { LogReadOutcome } from '../log/read/read-types.ts';
+import { isCompacted } from '../log/topic-config.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { BrokerEpoch, NodeId, Offset } from '../model/ids.ts';
 import { Credit } from '../rpc/credit.ts';
@@ -426,13 +427,14 @@ const NOTHING = {
   retryHorizon: 0,
   harmlessCount: 0,
   arrivals: undefined,
+  tombstonesFrom: undefined,
 } as const;
 
 function pushOf(session: Session, records: readonly Uint8Array[]): ReplicaPush {
   session.hasStaleOffsets = false;
   const { highWatermark, logStartOffset } = session.partition.offsets;
   const { markerOffset } = session.partition.leader ?? NOTHING;
-  const { producers, arrivals, harmlessFrom } = session.partition.log;
+  const { producers, arrivals, harmlessFrom, config, tombstonesFrom } = session.partition.log;
   const sent = session.arrivals;
   session.arrivals = arrivals;
   return {
@@ -445,5 +447,6 @@ function pushOf(session: Session, records: readonly Uint8Array[]): ReplicaPush {
     retryHorizon: producers.retryHorizon,
     harmlessCount: logStartOffset - harmlessFrom,
     arrivals: arrivals === sent ? undefined : arrivals,
+    tombstonesFrom: records.length > 0 && isCompacted(config) ? tombstonesFrom : undefined,
   };
 }

@@ -4,6 +4,7 @@ import { type LeaderEpoch, NO_LEADER_EPOCH, type Offset, offset } from '../model
 import type { Refused } from '../model/refusal.ts';
 import { type MarkedEnd, predates } from './divergence.ts';
 import { type PartitionWaiters, releaseReadable } from './partition-waiters.ts';
+import type { ReplicaPush } from './replicate-messages.ts';
 
 /** What the follower role needs of its partition. */
 export interface FollowerHost {
@@ -94,13 +95,17 @@ export class FollowerRole {
    *
    * @param hasClaimedTimes their headers may have other timestamps than their records
    */
-  append(records: Uint8Array, hasClaimedTimes: boolean): AppendOutcome {
+  append(
+    records: Uint8Array,
+    { hasClaimedTimes, tombstonesFrom }: Pick<ReplicaPush, 'hasClaimedTimes' | 'tombstonesFrom'>,
+  ): AppendOutcome {
     const host = this.#host;
     if (host.refusal === null || this.isTruncating) return host.refused();
     // Batches that no client reads would push others out of the cache, and cause full collections
     // of the heap.
     host.log.keepWritten(this.hasReaders);
-    return host.log.append(records, NO_LEADER_EPOCH, hasClaimedTimes ? 'leader-of-old' : 'leader');
+    const origin = hasClaimedTimes ? 'leader-of-old' : 'leader';
+    return host.log.append(records, NO_LEADER_EPOCH, origin, undefined, tombstonesFrom);
   }
 
   /** Takes in the leader's high watermark. */

@@ -14,6 +14,7 @@ import {
   messageFieldSize,
   ProtobufReader,
   ProtobufWriter,
+  presentIntegerFieldSize,
   requestHeapBytes,
   textFieldSize,
 } from '../rpc/protobuf/protobuf.ts';
@@ -312,6 +313,7 @@ function writeResponse(
     writer.integerField(9, push.retryHorizon);
     writer.integerField(10, push.harmlessCount);
     if (push.arrivals !== undefined) writer.bytesField(11, encodeArrivals(push.arrivals));
+    writer.presentIntegerField(12, push.tombstonesFrom);
   }
   writer.integerField(2, round);
   return writer;
@@ -328,6 +330,7 @@ const pushSize = (push: ReplicaPush): number =>
   integerFieldSize(push.markerOffset) +
   integerFieldSize(push.retryHorizon) +
   integerFieldSize(push.harmlessCount) +
+  (push.tombstonesFrom === undefined ? 0 : presentIntegerFieldSize(push.tombstonesFrom)) +
   (push.arrivals === undefined ? 0 : bytesFieldSize(encodeArrivals(push.arrivals).length));
 
 const divergenceSize = (divergence: Divergence): number =>
@@ -345,6 +348,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
   let retryHorizon = 0;
   let harmlessCount = 0;
   let arrivals: Arrivals | undefined;
+  let tombstonesFrom: number | undefined;
   const outer = reader.enter();
   while (reader.hasMore) {
     const tag = reader.tag();
@@ -359,6 +363,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
     else if (tag === integerTag(9)) retryHorizon = reader.int64();
     else if (tag === integerTag(10)) harmlessCount = reader.int64();
     else if (tag === bytesTag(11)) arrivals = decodeArrivals(new ByteReader(reader.bytes()));
+    else if (tag === integerTag(12)) tombstonesFrom = reader.int64();
     else reader.skip(tag);
   }
   reader.leave(outer);
@@ -374,6 +379,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
     retryHorizon,
     harmlessCount,
     arrivals,
+    tombstonesFrom,
   };
 }
 

@@ -69,6 +69,7 @@ export interface ReplicaPush {
   readonly retryHorizon: number;
   readonly harmlessCount: number;
   readonly arrivals?: Arrivals | undefined;
+  readonly tombstonesFrom?: number | undefined;
 }
 
 /** Where the follower's log diverges from the leader's. */

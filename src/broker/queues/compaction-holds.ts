@@ -27,14 +27,12 @@ export class CompactionHolds {
     this.#deps = deps;
   }
 
-  /** The offset from which compaction must leave a log alone. */
+  /** The offset from which compaction must leave a log alone; in a table, only its tombstones. */
   heldFrom(log: Log): number {
     const { replicas, isHeld, retainedFrom, background } = this.#deps;
     const { topic, partition } = log.topicPartition;
     const isFree =
-      // Of a table only the newest value counts, and its deletions have a deadline.
       !log.config.cleanupPolicy.includes('compact') ||
-      log.config.keyIndex === 'table' ||
       !isHeld(topic) ||
       // Leaders of 0.5.0 cannot be asked.
       metadataLevel(replicas.image) < KEPT_JOBS_LEVEL;

@@ -113,7 +113,7 @@ export class PartitionLead implements Subscription, Loader {
     return `its stored jobs need ${sizeText(this.#neededBytes)} of memory, which broker ${this.#deps.nodeId} lacks; let other jobs finish, give it more memory, or reset or delete the queue`;
   }
 
-  /** A queue needs no tombstones, so it holds up no compaction. */
+  /** As a reader it holds up no compaction; `CompactionHolds` does that on all replicas. */
   get nextOffset(): Offset {
     return Number.POSITIVE_INFINITY as Offset;
   }

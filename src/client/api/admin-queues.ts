@@ -61,7 +61,7 @@ export interface QueueSpec {
 export interface CreateQueueOptions extends CallOptions, ValidateOption {
   /**
    * Receives each warning instead of the log, and also what the queue keeps although the call
-   * differs: a topic, an altered setting or a newer filter. `validateOnly` previews them.
+   * differs: a topic or an altered setting. `validateOnly` previews them.
    */
   readonly onWarning?: (warning: string) => void;
 }

@@ -97,13 +97,12 @@ export class GroupCommits {
     // A commit that fails may have been stored all the same.
     for (const { held } of due) held.stored = undefined;
     await send(
-      due.map(({ held: { topic, topicId, partition, leaderEpoch, tombstonesSeenTo }, now }) => ({
+      due.map(({ held: { topic, topicId, partition, leaderEpoch }, now }) => ({
         topic,
         topicId,
         partition,
         leaderEpoch,
-        offset: now.offset,
-        metadata: this.#maxMetadataBytes > 0 ? withSeenTo(now.metadata, tombstonesSeenTo) : '',
+        ...now,
       })),
     );
     for (const { held, now } of due) held.stored = now;
@@ -111,7 +110,9 @@ export class GroupCommits {
 
   #newsOf(held: HeldPartition): StoredOffset | undefined {
     if (held.isLost || !held.isStarted) return undefined;
-    const now = toStored(held.progress(), this.#maxMetadataBytes);
+    const { offset, metadata } = toStored(held.progress(), this.#maxMetadataBytes);
+    const seenTo = this.#maxMetadataBytes > 0 ? held.tombstonesSeenTo : undefined;
+    const now = { offset, metadata: withSeenTo(metadata, seenTo) };
     return isSame(now, held.stored) ? undefined : now;
   }
 

@@ -1,6 +1,12 @@
 import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
 import { type BatchRange, PartitionReader } from '../consumer/partition-reader.ts';
-import { fromStored, type GroupOffset, type StoredOffset, splitSeenTo } from './group-offset.ts';
+import {
+  fromStored,
+  type GroupOffset,
+  type StoredOffset,
+  splitSeenTo,
+  withSeenTo,
+} from './group-offset.ts';
 
 /** A call of a handler, or a pass through the body of a loop. */
 export interface Work {
@@ -82,7 +88,7 @@ export class HeldPartition extends PartitionReader {
     this.isPaused = true;
     this.tombstonesSeenTo = seenTo;
     // Text of another application stays until the offset moves.
-    this.stored = pending.length > 0 ? stored : { ...stored, metadata: '' };
+    this.stored = { ...stored, metadata: withSeenTo(pending.length > 0 ? metadata : '', seenTo) };
     this.#rules = rules;
     this.#again = new Set(pending);
     this.#reached = end;

@@ -43,7 +43,7 @@ export async function checkGap(
 export const missedTombstones = (group: string, reader: TopicPartition): VarveError =>
   new VarveError(
     'OFFSET_OUT_OF_RANGE',
-    `compaction has dropped tombstones of ${partitionName(reader)} that the group has not read within delete.retention.ms, so deleted keys would stay; stop its members, clear what they have built from the topic, and run "varve group reset ${quoted(group)} --topic ${reader.topic} --to earliest". To go on without the deletions, pass \`onOutOfRange: 'earliest'\``,
+    `compaction has dropped tombstones of ${partitionName(reader)} that the group has not read within delete.retention.ms, so deleted keys would stay; stop its members, clear what they have built from the topic, and run "varve group reset ${quoted(group)} --topic ${reader.topic} --to earliest". To go on without the deletions, pass \`onOutOfRange: 'earliest'\`, or \`skip_deleted\` to \`Consume\``,
   );
 
 const quoted = (group: string): string =>

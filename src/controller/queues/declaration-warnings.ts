@@ -38,7 +38,7 @@ export function* warningsOfDeclaration(
   if (isFilterImplied && !covers(before.filter, ALL_RECORDS) && covers(after.filter, ALL_RECORDS))
     yield `queue ${name} loses its filter, which this call omits: it once had none, so this counts as a rollback, and it takes all records; if that is wrong, declare the filter again`;
   if (filter && !after.altered?.includes('filter') && !covers(filter, after.filter))
-    yield `this call declares an earlier filter of queue ${name}, as an old instance does during a deploy, so the queue keeps the jobs of its newer filter; to go back to this filter, pass \`force: true\` (--force)`;
+    yield `this call declares an earlier filter of queue ${name}, as an old instance does during a deploy, so the queue keeps the jobs of its other filter; once all instances have this filter, pass \`force: true\` (--force)`;
   if (metadataLevel(image) < KEPT_JOBS_LEVEL) yield* lossesBeforeUpgrade(before, after, filter);
   yield* warningsOfCopies(image, before, after);
 }

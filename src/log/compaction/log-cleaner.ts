@@ -7,6 +7,7 @@ import type { Counter, Metrics } from '../../telemetry/metrics.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
 import type { LogConfig } from '../log-config.ts';
 import type { LogReporter } from '../log-reporter.ts';
+import type { TopicLogConfig } from '../topic-config.ts';
 import { hasClockJumped } from '../write/retention.ts';
 import {
   type CleaningContext,
@@ -19,6 +20,7 @@ import type { DirtyPart } from './dirty-part.ts';
 /** A log that the cleaner compacts. */
 export interface Cleanable {
   readonly topicPartition: TopicPartition;
+  readonly config: Pick<TopicLogConfig, 'keyIndex'>;
   dirtyPart(nowMs: number, heldFrom?: number): Promise<DirtyPart | null>;
   compact(dirty: DirtyPart, context: CleaningContext): Promise<CompactionResult>;
   removeRecords(find: RecordSearch, context: CleaningContext): Promise<boolean>;
@@ -185,7 +187,8 @@ export class LogCleaner<Log extends Cleanable> {
     const partition = partitionName(log.topicPartition);
     let isDone = false;
     const hasJumped = this.#ports.clock.test === undefined && hasClockJumped(elapsed);
-    await this.#pass(log, hasJumped ? -1 : confirmedMs, async (context) => {
+    const isHeld = (this.#heldFrom(log) ?? dirty.endOffset) < dirty.endOffset;
+    await this.#pass(log, hasJumped || isHeld ? -1 : confirmedMs, async (context) => {
       const result = await log.compact(dirty, context);
       ({ isDone } = result);
       if (isDone) this.#passes.add(1);
@@ -210,7 +213,10 @@ export class LogCleaner<Log extends Cleanable> {
       const { monotonicMs } = this.#now();
       if ((this.#failedUntil.get(log) ?? 0) > monotonicMs) continue;
       await this.#attempt(log, async () => {
-        const dirty = await log.dirtyPart(wallMs, this.#heldFrom(log));
+        // The old values of a table have a deadline, so a hold keeps only its tombstones.
+        const heldFrom = this.#heldFrom(log);
+        const isTable = heldFrom !== undefined && log.config.keyIndex === 'table';
+        const dirty = await log.dirtyPart(wallMs, isTable ? undefined : heldFrom);
         if (dirty === null) return;
         maxDirtyRatio = Math.max(maxDirtyRatio, dirty.dirtyRatio);
         const isDirtier = dirty.dirtyRatio > (dirtiest?.dirty.dirtyRatio ?? -1);

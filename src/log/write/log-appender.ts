@@ -79,6 +79,7 @@ export class LogAppender {
     origin: AppendOrigin,
     config: TopicLogConfig,
     content?: Uint8Array,
+    tombstonesFrom: number = Number.POSITIVE_INFINITY,
   ): AppendOutcome {
     let batches: BatchView[];
     try {
@@ -94,7 +95,7 @@ export class LogAppender {
     batches[0]!.content = content;
     const appending = { records, batches, config, hasClaimedTimes: origin === 'leader-of-old' };
     return origin === 'leader' || origin === 'leader-of-old'
-      ? this.#follow(appending)
+      ? this.#follow(appending, tombstonesFrom)
       : this.#lead(appending, epoch, origin);
   }
 
@@ -165,7 +166,7 @@ export class LogAppender {
     return null;
   }
 
-  #follow(appending: Appending): AppendOutcome {
+  #follow(appending: Appending, tombstonesFrom: number): AppendOutcome {
     const { batches } = appending;
     const state = this.#state;
     const baseOffset = state.logEndOffset;
@@ -173,21 +174,22 @@ export class LogAppender {
     if (refusal !== null) return { ok: false, ...refusal };
     // Empty batches may cover more offsets than one segment can count.
     const isTooWide = batches.at(-1)!.nextOffset - baseOffset > MAX_INT32;
-    if (!isTooWide) this.#addFollowed(appending);
+    if (!isTooWide) this.#addFollowed(appending, tombstonesFrom);
     else
       for (const batch of batches)
-        this.#addFollowed({ ...appending, records: batch.bytes, batches: [batch] });
+        this.#addFollowed({ ...appending, records: batch.bytes, batches: [batch] }, tombstonesFrom);
     const lastOffset = offset(state.logEndOffset - 1);
     return { ok: true, baseOffset, lastOffset, logAppendTimeMs: -1, duplicate: false };
   }
 
-  #addFollowed(appending: Appending): void {
+  #addFollowed(appending: Appending, tombstonesFrom: number): void {
     const state = this.#state;
     if (this.#mustRoll(appending)) this.closeActive();
     for (const batch of appending.batches) {
       // Compaction on the leader has removed records of this batch, and one may have been a
-      // tombstone.
-      if (batch.recordCount <= batch.lastOffsetDelta) state.copiedCompacted(batch.nextOffset);
+      // tombstone if it is before the leader's `tombstonesFrom`.
+      if (batch.recordCount <= batch.lastOffsetDelta)
+        state.copiedCompacted(offset(Math.min(batch.nextOffset, tombstonesFrom)));
       state.epochs.learn(batch.leaderEpoch, batch.baseOffset);
     }
     this.#add(appending, this.#shared.clock.wallMs());

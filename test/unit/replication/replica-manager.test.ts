@@ -184,7 +184,7 @@ test('a damaged replica that is out of sync is made anew when its leader does no
   metadata.topic('t', [2, 1, 3]);
   world.follow();
   const replica = manager.partition('t', 0)!;
-  replica.follower.append(makeBatch(), false);
+  replica.follower.append(makeBatch(), { hasClaimedTimes: false });
   await world.logs.settle(100);
   metadata.fence(1);
   world.follow();

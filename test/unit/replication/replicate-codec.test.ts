@@ -59,6 +59,7 @@ const push = fc.record({
   markerOffset: count.map(offset),
   retryHorizon: count,
   harmlessCount: count,
+  tombstonesFrom: fc.option(count, { nil: undefined }),
 });
 const responses = fc.record({ pushes: fc.array(push, { maxLength: 4 }), round });
 

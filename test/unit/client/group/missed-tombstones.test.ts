@@ -4,15 +4,15 @@ import { groupWorld, T0 } from './group-world.ts';
 const DAY_MS = 86_400_000;
 
 /** A table, and a group that keeps a copy of it. */
-async function copiedTable() {
-  const world = await groupWorld();
+async function copiedTable(options = {}) {
+  const world = await groupWorld(1, options);
   const { admin, client, run, pass } = world;
   const configs = {
     'delete.retention.ms': '1m',
     'max.compaction.lag.ms': '10m',
     'segment.ms': '1m',
   };
-  await run(admin.createTable('users', { configs }));
+  await run(admin.createTable('users', { configs, replicationFactor: 1 }));
   const table = client.table('users', { value: 'json' });
   const place = { ...T0, topic: 'users' };
   const join = (options = {}) => world.join({ topics: ['users'], key: 'string', ...options });
@@ -114,4 +114,51 @@ test('a pipeline that has missed a deletion fails', async () => {
   await remove('ann');
   await dropTombstones();
   expect(await failure(start().done)).toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' });
+});
+
+test('a group that has got no record yet fails, too', async () => {
+  const { put, remove, sync, dropTombstones } = await copiedTable();
+  await put('ann');
+  await sync({ from: 'latest' });
+  await remove('ann');
+  await dropTombstones();
+  await expect(sync()).rejects.toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' });
+});
+
+test('a replica that copies a compacted log knows which tombstones that has dropped', async () => {
+  const { admin, cluster, run, pass, place, put, remove, copy, sync, dropTombstones } =
+    await copiedTable({ nodes: 2 });
+  const earliest = async () => (await run(admin.listOffsets([{ ...place, at: 'earliest' }])))[0];
+  await cluster.move('users', 0, 1);
+  await put('ann');
+  await remove('ann');
+  await sync();
+  await dropTombstones();
+  const { compactedTo } = await earliest();
+  while ((await earliest()).compactedTo < compactedTo + 2) {
+    await put('busy');
+    await pass(700_000);
+  }
+  await cluster.move('users', 0, 2);
+  expect((await earliest()).tombstonesFrom).toBe(2);
+  await sync();
+  expect([...copy.keys()]).toEqual(['busy']);
+});
+
+test('a table keeps a tombstone for a queue, but no old value', async () => {
+  const { admin, client, run, pass, put, remove, dropTombstones } = await copiedTable();
+  await run(admin.createQueue('q', { topics: ['users'] }));
+  await put('ann');
+  await remove('ann');
+  for (let round = 0; round < 5; round++) {
+    await put('busy');
+    await pass(700_000);
+  }
+  const jobs = [];
+  const queue = client.queue('q', { key: 'string', value: 'json' });
+  const running = queue.run(({ key, value }) => void jobs.push([key, value]));
+  await pass(5_000);
+  expect(jobs[0]).toEqual(['ann', null]);
+  await dropTombstones();
+  await run(Promise.all([queue.close(), running]));
 });

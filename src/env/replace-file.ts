@@ -32,7 +32,8 @@ export async function replaceFile(
   directory: string,
   name: string,
   content: Uint8Array,
+  suffix?: string,
 ): Promise<void> {
-  await swapFile(files, directory, name, content);
+  await swapFile(files, directory, name, content, suffix);
   await files.syncDirectory(directory);
 }

@@ -11,7 +11,7 @@ import {
   type KeyValueStores,
 } from '../../env/ports.ts';
 import { randomId } from '../../env/random-id.ts';
-import { swapFile } from '../../env/replace-file.ts';
+import { replaceFile } from '../../env/replace-file.ts';
 import { systemFiles } from '../../env/system-files.ts';
 import type { CheckpointStore, SavedState } from '../api/projection.ts';
 import { VarveError } from '../errors.ts';
@@ -85,8 +85,7 @@ export function fileStore<State>(
       }
     },
     async save(saved) {
-      await swapFile(files, folder, name, await encode(saved), suffix);
-      await files.syncDirectory(folder);
+      await replaceFile(files, folder, name, await encode(saved), suffix);
       // Another instance may remove the same files, and a folder need not be readable.
       if (!isTidy) await removeLeftOvers(files, folder, name).catch(() => {});
       isTidy = true;

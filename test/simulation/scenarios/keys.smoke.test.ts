@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { effort } from '../../support/effort.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { item } from '../../unit/broker/broker-world.ts';
@@ -196,10 +196,14 @@ test('a deleted key has no version on a replica that drops its tombstone, keeps 
   await keys.flush(1);
   await cluster.stop(3);
   expect(await keys.append(1, ['doomed'], { doomed: 0 })).toBe('doomed@none');
-  // Only the clock of node 1 says that the records are old.
+  // Only node 1 takes the records for old, as if another clock had confirmed its own.
+  const { machine, server } = cluster.node(1);
+  vi.spyOn(server.broker.services.clusterTime, 'confirmedMs').mockImplementation(() =>
+    machine.clock.wallMs(),
+  );
   for (let round = 0; round < 4; round++) {
     await keys.flush(1);
-    cluster.node(1).machine.clock.jumpWall(2 * COMPACTION_LAG_MS);
+    machine.clock.jumpWall(2 * COMPACTION_LAG_MS);
     await cluster.pass(1_500);
   }
   expect(NODES.map(hasKey)).toEqual([false, true, true]);

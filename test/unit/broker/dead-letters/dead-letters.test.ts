@@ -49,9 +49,9 @@ test('dead letters are listed in pages, which end with those that there were at 
     {
       ...{ id: expect.any(String), topic: 't', partition: 0, offset: 2, attempts: 1, error: 'no' },
       ...{ diedAtMs: expect.toSatisfy((ms) => ms > 1_234), timestampMs: 1_234 },
-      key: Uint8Array.from(Buffer.from('k')),
-      value: Uint8Array.from(Buffer.from('2')),
-      headers: [{ key: 'trace', value: Uint8Array.from(Buffer.from('x')) }],
+      key: Buffer.from('k'),
+      value: Buffer.from('2'),
+      headers: [{ key: 'trace', value: Buffer.from('x') }],
     },
   ]);
 });

@@ -10,7 +10,7 @@ export const UNEXPIRED = -2;
 
 /**
  * Where the records from a time on begin, in the partitions of a topic that this broker leads; at
- * their ends for -1.
+ * their ends for -1. Time 0 includes records without a timestamp.
  */
 export async function findLedStarts(
   replicas: Pick<ReplicaManager, 'image' | 'find'>,
@@ -28,7 +28,7 @@ export async function findLedStarts(
       }
       // The end comes first, or a record that arrives between the two would be skipped.
       const end = await list('latest');
-      const first = timestampMs < 0 ? end : await list({ timestampMs });
+      const first = timestampMs < 0 ? end : await list(timestampMs ? { timestampMs } : 'earliest');
       if (end.error === Errors.NONE && first.error === Errors.NONE)
         starts.push({ topic, partition, offset: first.offset < 0 ? end.offset : first.offset });
     } catch (error) {

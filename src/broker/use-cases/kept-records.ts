@@ -45,6 +45,7 @@ export async function hasRecords(
 
 interface Loss {
   readonly name: string;
+  readonly isDeleted: boolean;
   readonly text: string;
   readonly protection: Refusal | null;
 }
@@ -53,21 +54,22 @@ interface Loss {
  * Judges a change of settings by the images before and after it. It refuses if one of the topics
  * would keep fewer records, and may have some. A confirmation does not help a protected topic.
  *
- * @param names of the topics in `after`
+ * @param topics as they are in `before`
  */
 export async function checkKeptRecords(
   context: Context,
   { before, after }: { readonly before: MetadataImage; readonly after: MetadataImage },
-  names: readonly string[],
+  topics: readonly TopicImage[],
   force: boolean | undefined,
 ): Promise<Refusal | undefined> {
-  const losses = names.flatMap((name): Loss[] => {
-    const [was, is] = [topicByName(before, name), topicByName(after, name)];
+  const losses = topics.flatMap((was): Loss[] => {
+    const is = after.topics.get(was.topicId);
     // Their compaction removes only what the coordinators have replaced.
-    if (was === undefined || is === undefined || COORDINATOR_TOPICS.has(name)) return [];
+    if (is === undefined || COORDINATOR_TOPICS.has(was.name)) return [];
     const text = retentionLoss(keptIn(context, before, was), keptIn(context, after, is));
     if (text === undefined) return [];
-    return [{ name, text, protection: checkProtection(before, was) && checkProtection(after, is) }];
+    const protection = checkProtection(before, was) && checkProtection(after, is);
+    return [{ name: (was.deletion ?? was).name, isDeleted: !!was.deletion, text, protection }];
   });
   const isShown = ({ name }: Loss): boolean =>
     context.access.shows(context.caller, onTopic('Describe', name));
@@ -86,7 +88,10 @@ export async function checkKeptRecords(
   const texts = Array.from(
     Map.groupBy(losses, ({ text }) => text),
     ([text, alike]) => {
-      const shown = alike.filter(isShown).map(({ name }) => name);
+      const shown = alike
+        .filter(isShown)
+        .map(({ name, isDeleted }) => (isDeleted ? `${name} (deleted)` : name))
+        .sort();
       const hidden = shown.length < alike.length ? ['topics that you may not describe'] : [];
       return `${nameList([...shown, ...hidden])} ${text}`;
     },
@@ -116,7 +121,7 @@ const FOR_GOOD = '. That can delete existing records for good';
 const keptIn = (context: Context, image: MetadataImage, { configs }: Pick<TopicImage, 'configs'>) =>
   keptBy(logConfigOf(image, configs, context.topicDefaults).config);
 
-/** A topic whose leaders do not tell counts as one with records. */
+/** A deleted topic, or one whose leaders do not tell, counts as one with records. */
 async function oneWithRecords(
   context: Context,
   losses: readonly Loss[],
@@ -126,7 +131,7 @@ async function oneWithRecords(
   let found: Loss | undefined;
   await mapLimited(losses, TOPICS_AT_A_TIME, async (loss) => {
     while (found === undefined) {
-      const has = await hasRecords(context, loss.name);
+      const has = loss.isDeleted || (await hasRecords(context, loss.name));
       if (has === false) return;
       if (has || clock.monotonicMs() >= deadlineMs) found ??= loss;
       else await delay(RETRY_MS, timers, caller.signal);

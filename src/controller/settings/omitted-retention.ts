@@ -44,14 +44,14 @@ export function keepingTopicRetention(
     kindDefaults(topic.kind).get(topicLogSettings[name].key) ??
     image.brokerConfigs.get(null)?.get(topicLogDefaultSettings[name].key) ??
     takenDefault(image, name);
-  const ifItKeepsMore = (key: string, name: Name): string[] =>
-    own.has(key) && keepsMore(name, own.get(key)!, resetOf(name)) ? [key] : [];
+  const longer = NAMES.flatMap((name) => {
+    const { key } = topicLogSettings[name];
+    return own.has(key) && keepsMore(name, own.get(key)!, resetOf(name)) ? key : [];
+  });
   return naming(change, own, [
-    ...NAMES.flatMap((name) => ifItKeepsMore(topicLogSettings[name].key, name)),
-    // A window raises a shorter default retention.
-    ...(own.has(topicLogSettings.retentionMs.key)
-      ? []
-      : ifItKeepsMore(DEDUPLICATION_WINDOW, 'retentionMs')),
+    ...longer,
+    // A window ends a guarantee when it goes, and may have raised the retention.
+    ...(own.has(DEDUPLICATION_WINDOW) ? [DEDUPLICATION_WINDOW] : []),
   ]);
 }
 

@@ -2,6 +2,8 @@ import { expect, test } from 'vitest';
 import { nodeCaller } from '../../../../src/model/caller.ts';
 import { atLevel } from '../../../support/older-level.ts';
 import { queueWorld } from '../../../support/queue-world.ts';
+import { makeBatch } from '../../log/log-world.ts';
+import { item } from '../broker-world.ts';
 
 const FORCE = { force: true };
 const refusal = (text: string) => ({
@@ -136,6 +138,28 @@ test.each([
     expect(await run(admin.describeConfigs(['u']))).not.toEqual(before);
   },
 );
+
+test('records without a timestamp count as records', async () => {
+  const { run, failure, admin, cluster } = await queueWorld();
+  const useCases = cluster.servers.node(1).server.broker.api.as(nodeCaller);
+  await run(
+    useCases.produce([item('t', 0, makeBatch({ timestampMs: -1 }))], {
+      acks: 'all',
+      timeoutMs: 1_000,
+    }),
+  );
+  const changes = [{ name: 't', ...SHORT }];
+  expect(await failure(admin.alterConfigs(changes))).toMatchObject(refusal('365 milliseconds'));
+});
+
+test('a lower default needs a confirmation for a topic that can be undeleted', async () => {
+  const { run, send, failure, admin } = await queueWorld();
+  await run(admin.createTopic({ name: 'u' }));
+  await send([1], { topic: 'u' });
+  await run(admin.deleteTopic('u'));
+  const ofAll = { set: { 'log.retention.ms': 365 } };
+  expect(await failure(admin.alterBrokerConfigs(ofAll))).toMatchObject(refusal('u .deleted. will'));
+});
 
 test('no confirmation shortens the retention of a protected topic', async () => {
   const { run, send, failure, admin } = await queueWorld();

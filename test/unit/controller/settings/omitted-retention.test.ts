@@ -27,7 +27,7 @@ test.each<[Configs, Configs, Configs]>([
   [{ 'cleanup.policy': 'compact' }, {}, { 'cleanup.policy': 'compact' }],
   [{ 'cleanup.policy': 'compact,delete' }, {}, {}],
   [{ 'min.compaction.lag.ms': '9' }, {}, { 'min.compaction.lag.ms': '9' }],
-  [{ 'deduplication.window.ms': '10d' }, {}, { 'deduplication.window.ms': '864000000' }],
+  [{ 'deduplication.window.ms': '1s' }, {}, { 'deduplication.window.ms': '1000' }],
 ])('replacing %j with %j leaves %j', async (configs, given, left) => {
   const { run, admin, controller } = await world();
   await run(admin.createTopic({ name: 'u', configs }));

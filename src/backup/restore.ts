@@ -5,7 +5,7 @@ import { BackupError } from './errors.ts';
 import type { Manifest } from './manifest.ts';
 import { whileReading } from './read-leases.ts';
 import { carryOut } from './restore/carry-out.ts';
-import { checkExposure } from './restore/exposure.ts';
+import { checkConfirmed } from './restore/confirmation.ts';
 import { inspect } from './restore/inspect-target.ts';
 import type { RestoreOptions } from './restore/options.ts';
 import { type Plan, planRestore } from './restore/plan.ts';
@@ -90,8 +90,8 @@ async function restore(
       const decision = planRestore(facts);
       const { plan } = decision;
       checkRights(facts, decision);
-      checkExposure(facts);
       await validate(deps.cluster, plan);
+      checkConfirmed(facts);
       await onPlan(plan);
       const { manifest, around } = facts.selection;
       if (options.isDryRun) return { manifest, plan };

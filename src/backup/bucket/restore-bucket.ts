@@ -9,8 +9,8 @@ import type { Store } from '../../object-store/store.ts';
 import type { Cluster, Snapshot } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
 import { carryOut } from '../restore/carry-out.ts';
+import { checkConfirmed } from '../restore/confirmation.ts';
 import { addLiveMarkers, type ErasedKeys } from '../restore/erased-keys.ts';
-import { checkExposure } from '../restore/exposure.ts';
 import { type Facts, loginOf } from '../restore/inspect-target.ts';
 import { LaterErasures } from '../restore/later-erasures.ts';
 import { topicsOnceNamed } from '../restore/live-topics.ts';
@@ -96,7 +96,6 @@ async function planAll(
     if (isRestored(snapshot, selection, options)) continue;
     const step = planStep(await inspect(cluster, snapshot, selection, options));
     checkRights(step.facts, step.decision);
-    checkExposure(step.facts);
     steps.push(step);
   }
   if (steps.length === 0)
@@ -109,6 +108,7 @@ async function planAll(
     tiers?.hasUrl === false ? 'no node has remote.storage.url' : tiers?.problems[0];
   const plan = joinPlans(steps, leftOut, tierProblem);
   await validate(cluster, plan);
+  for (const { facts } of steps) checkConfirmed(facts);
   return { steps, plan };
 }
 

@@ -1,6 +1,4 @@
 import { lossOfProtection, newReaders } from '../../access/new-readers.ts';
-import { varveErrorOf } from '../../client/errors.ts';
-import { unconfirmed } from '../../model/confirmation.ts';
 import type { Facts } from './inspect-target.ts';
 import { denialsIn, withAcls } from './saved-access.ts';
 
@@ -22,12 +20,4 @@ export function exposureOf({ options, selection, cluster, original }: Facts): st
   const [from, to] = [topic.backup.name, topic.name];
   const readers = newReaders({ access: before ?? access, name: from }, { access, name: to });
   return readers.length === 0 ? undefined : lossOfProtection(readers, from, to);
-}
-
-/** A dry run only warns. @throws VarveError POLICY_VIOLATION */
-export function checkExposure(facts: Facts): void {
-  const loss = facts.options.force || facts.options.isDryRun ? undefined : exposureOf(facts);
-  if (loss === undefined) return;
-  const { error, detail } = unconfirmed(loss);
-  throw varveErrorOf(error, detail);
 }

@@ -45,6 +45,8 @@ export interface Facts {
   readonly login: Login;
   /** Without the topics that an earlier run has completed. */
   readonly selection: Selection;
+  /** The newest backup, if that is another one and its changes count. */
+  readonly newest?: Manifest | undefined;
   readonly metadata: readonly MetadataRecord[];
   readonly original: SavedAccess;
   /** Set if no group or queue can have passed over a deleted or lost record of the topic. */
@@ -142,6 +144,7 @@ export async function inspect(
     options: { ...options, keepsProgress },
     nowMs,
     selection,
+    newest,
     saved,
     live,
     // A purge during the read may have taken a part of the progress. Then this lacks the topic.

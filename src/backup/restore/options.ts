@@ -28,11 +28,11 @@ export interface RestoreOptions {
   readonly keepsProgress?: boolean | undefined;
   /** Leaves `access.mode` as the cluster has it. */
   readonly keepsAccessMode?: boolean | undefined;
-  /** Brings back the keys, users and rights that were taken away after the backup. */
+  /** Brings back the keys, users and rights that were taken away since, and a shorter retention. */
   readonly revives?: boolean | undefined;
   /** Ends a standby. */
   readonly promotes?: boolean | undefined;
-  /** Confirms that more users may read a topic than its original. */
+  /** Confirms that a topic keeps fewer records than its original, or that more users may read it. */
   readonly force?: boolean | undefined;
   /** Ends after the plan. */
   readonly isDryRun?: boolean | undefined;

@@ -4,8 +4,8 @@ import type { BackupDeps } from '../copies.ts';
 import { logEndOf } from '../restore/fill-partition.ts';
 import { epochBefore } from '../restore/history.ts';
 import type { RestoreOptions } from '../restore/options.ts';
-import { originalConfigs, withGivenConfigs } from '../restore/plan-topics.ts';
 import type { SelectedTopic, Selection } from '../restore/selection.ts';
+import { originalConfigs, withGivenConfigs } from '../restore/topic-configs.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { type Copy, copiesIn, extentOf } from './copy.ts';
 

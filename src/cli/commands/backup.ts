@@ -164,8 +164,8 @@ export function addBackup(program: Command, context: CommandContext): void {
       wholeNumber(1),
     )
     .option('--records-only', 'no offsets of groups, and no scheduled records')
-    .option('--revive', 'bring back keys erased, and users and rights removed, after the backup')
-    .option('--yes', 'with --topic: confirm that more users may read it than its original')
+    .option('--revive', 'bring back the erased keys, users, rights and retentions of the backup')
+    .option('--yes', 'confirm that a topic keeps fewer records or has more readers than it had')
     .option('--dry-run', 'only print the plan')
     .option('--keep-access-mode', 'do not switch on the access control that the original had')
     .addOption(rateOption())

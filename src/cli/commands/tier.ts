@@ -148,7 +148,7 @@ function addRestore(noun: Command, context: CommandContext): void {
     .option('--skip-lost', 'leave gaps for missing or damaged objects')
     .option('--key-file <FILE>', "the old cluster's remote.storage.key.file", someText)
     .option('--revive', 'bring back keys that this cluster has erased in a copy of the topic')
-    .option('--yes', 'confirm that more users may read a topic than its original')
+    .option('--yes', 'confirm that a topic keeps fewer records or has more readers than it had')
     .option('--dry-run', 'only print the plan')
     .addOption(rateOption());
   addAdminOptions(restore).action(async (place, options) =>

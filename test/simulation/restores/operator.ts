@@ -216,7 +216,7 @@ export class Operator {
     const { random } = this.#company;
     const others = {
       ...options,
-      ...(random.chance(0.5) && { configs: { 'retention.ms': '1' } }),
+      ...(random.chance(0.5) && { configs: { 'retention.ms': '1' }, force: true }),
       ...(options.topic &&
         !options.as &&
         !options.recordsOnly && { keepsProgress: random.chance(0.5) }),

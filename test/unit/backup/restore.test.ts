@@ -176,7 +176,7 @@ test('a restore stops when its topic is deleted, and retention waits for its end
   await world.cluster.addTopic('t');
   await world.send('t', large(20));
   await world.backUp();
-  const options = { topic: 't', as: 'u', configs: { 'retention.ms': '1' } };
+  const options = { topic: 't', as: 'u', configs: { 'retention.ms': '1' }, force: true };
   const restoring = restoreBackup(world.depsOf(world.client, 256 * 1024), options);
   restoring.catch(() => {});
   await world.pass(4_000);
@@ -238,7 +238,12 @@ test('a restore warns of settings and times that cost records, and leaves intern
   await world.cluster.addTopic('t');
   await world.send('t', ['a=1']);
   await world.backUp();
-  await world.restore({ topic: 't', as: 'u', configs: { 'cleanup.policy': 'compact' } });
+  await world.restore({
+    topic: 't',
+    as: 'u',
+    configs: { 'cleanup.policy': 'compact' },
+    force: true,
+  });
   await world.restore({ topic: 't', as: 'v', untilMs: 1 });
   expect(world.warnings).toEqual([
     expect.stringContaining('topic u will keep only the newest record of each key'),

@@ -95,15 +95,15 @@ export async function restore(
       text: `${what} is ${plan.promotion ? 'promoted with' : 'restored from'} backup ${id}, as of ${asOf}: ${counted(topics.length, 'topic')}; this run copied ${formatBytes(copiedBytes)}\n`,
     };
   };
-  await (options.fromStandby
-    ? withoutArchive(options, context, (deps) =>
-        run(deps, (show) => promoteFromStandby(deps, wanted, show)),
-      )
-    : confirming(options, context, (force) =>
-        withCluster(place!, options, context, (deps) =>
+  await confirming(options, context, (force) =>
+    options.fromStandby
+      ? withoutArchive(options, context, (deps) =>
+          run(deps, (show) => promoteFromStandby(deps, { ...wanted, force }, show)),
+        )
+      : withCluster(place!, options, context, (deps) =>
           run(deps, (show) => restoreBackup(deps, { ...wanted, force }, show)),
         ),
-      ));
+  );
   if (leftOut.length > 0)
     throw new CommandError(
       ExitCode.failure,

@@ -351,7 +351,13 @@ test('the plan counts the bytes that only an older tail has', async () => {
   await world.pass(120_000);
   await world.backUp();
   const configs = { 'cleanup.policy': 'delete', 'retention.bytes': '50000' };
-  const { plan, copied } = await world.restore({ topic: 't', as: 'u', untilMs, configs });
+  const { plan, copied } = await world.restore({
+    topic: 't',
+    as: 'u',
+    untilMs,
+    configs,
+    force: true,
+  });
   expect(copied).toBeGreaterThan(100_000);
   expect.soft(plan.topics[0]!.bytes).toBeGreaterThan(100_000);
   expect(plan.warnings.join()).toMatch('more than its retention.bytes');

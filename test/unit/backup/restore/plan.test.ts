@@ -129,7 +129,9 @@ test('the settings and jobs of an interrupted run do not outlast it', async () =
     if (store.objects.get(name)?.length > 1e6) throw new Error('the store has failed');
   };
   const configs = { 'retention.ms': '1', 'retention.bytes': '1' };
-  await expect(world.restore({ topic: 't', configs })).rejects.toThrow('the store has failed');
+  await expect(world.restore({ topic: 't', configs, force: true })).rejects.toThrow(
+    'the store has failed',
+  );
   store.heal();
   await world.restore({ topic: 't', keepsProgress: true });
   expect(world.log('t').config).toMatchObject({ retentionMs: -1, retentionBytes: -1 });

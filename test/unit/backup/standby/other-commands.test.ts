@@ -75,7 +75,7 @@ test('an excluded topic does not keep the --config of an interrupted promotion',
   const { standby, follow, exclude, kill } = await backedUp();
   await follow();
   await exclude();
-  await kill(Number.POSITIVE_INFINITY, { configs: { 'retention.ms': '1000' } });
+  await kill(Number.POSITIVE_INFINITY, { configs: { 'retention.ms': '1000' }, force: true });
   await standby.restore();
   await standby.pass(310_000);
   const { name } = topicsOf(standby).find(({ name }) => name.startsWith('t.standby'))!;

@@ -69,7 +69,7 @@ test('records that the --config of an interrupted promotion has compacted come b
   await original.cluster.addTopic('t');
   await original.send('t', ['k=1', 'k=2']);
   await sync();
-  await kill(AT_END, { configs: { ...COMPACTED, 'max.compaction.lag.ms': '1000' } });
+  await kill(AT_END, { configs: { ...COMPACTED, 'max.compaction.lag.ms': '1000' }, force: true });
   await standby.pass(20_000);
   await expect(standby.restore()).rejects.toThrow('"varve topic delete t"');
   await standby.run(standby.admin.deleteTopic('t'));

@@ -105,7 +105,11 @@ test('a promotion keeps the evicted records of an excluded topic', async () => {
   expect(standby.replica(1, 't').log.localStartOffset).toBeGreaterThan(0);
   await original.run(createBackup({ ...depsOf(original), excluded: ['t'] }));
   await standby.run(
-    restoreBackup(depsOf(standby), { promotes: true, configs: { 'retention.ms': '1000' } }),
+    restoreBackup(depsOf(standby), {
+      promotes: true,
+      configs: { 'retention.ms': '1000' },
+      force: true,
+    }),
   );
   await standby.pass(2 * SWEPT_MS);
   const names = (await standby.run(standby.admin.listTopics())).map(({ name }) => name);

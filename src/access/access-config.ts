@@ -35,7 +35,7 @@ export const accessSettings: SettingGroup<AccessConfig> = {
   file: setting.text({
     key: 'access.file',
     default: '',
-    doc: 'YAML or JSON file with the first users and grants. When a node starts with a changed file, the cluster applies the difference.',
+    doc: 'YAML or JSON file with the first users and grants. When a node starts and its own file has changed, the cluster applies the difference.',
   }),
   auditFile: setting.text({
     key: 'access.audit.file',

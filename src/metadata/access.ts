@@ -1,5 +1,5 @@
 import type { Verifier } from '../codec/scram.ts';
-import { type Acl, CLUSTER_NAME } from '../model/acl.ts';
+import { type Acl, aclText, CLUSTER_NAME } from '../model/acl.ts';
 import { PersistentMap } from '../model/persistent-map.ts';
 
 /** A user with a password. */
@@ -35,14 +35,25 @@ export interface Quota {
   readonly rates: { readonly [key in QuotaKey]?: number };
 }
 
-/** The access file that the cluster has applied last. */
-export interface AccessFileContent {
-  readonly revision: number;
+/** The users and ACLs of an access file. */
+export interface AccessFileLines {
   /** A fingerprint is a slow hash that tells whether the password in the file has changed. */
   readonly users: readonly { readonly name: string; readonly fingerprint: string }[];
   readonly acls: readonly Acl[];
-  /** Of all files that the cluster has had under this revision, the newest last. */
+}
+
+/** The access file that the cluster follows: the first of its revision, with the edits since. */
+export interface AccessFileContent extends AccessFileLines {
+  readonly revision: number;
+  /** Of all files that the cluster has followed under this revision, the newest last. */
   readonly digests: readonly string[];
+}
+
+/** The access file that a node has brought last, whether or not the cluster has applied it. */
+export interface NodeAccessFile extends AccessFileLines {
+  readonly nodeId: number;
+  readonly directoryId: string;
+  readonly digest: string;
 }
 
 export type AccessRecord =
@@ -55,6 +66,7 @@ export type AccessRecord =
   /** The cluster has applied the access file of this revision. */
   | { readonly type: 'access-file'; readonly revision: number }
   | ({ readonly type: 'access-file-content' } & AccessFileContent)
+  | ({ readonly type: 'node-access-file' } & NodeAccessFile)
   /** All users and ACLs that the cluster has from access files. A restore may replace those. */
   | {
       readonly type: 'access-seeds';
@@ -83,6 +95,8 @@ export interface AccessImage {
   readonly fileRevision: number;
   /** Its revision is below `fileRevision` after a restore of a backup with a newer file. */
   readonly fileContent?: AccessFileContent;
+  /** By node id. */
+  readonly nodeFiles: ReadonlyMap<number, NodeAccessFile>;
   /** The users whose password is still that of an access file. */
   readonly seededUsers: readonly string[];
   /** The ACLs of access files. Some may have been removed since. */
@@ -95,6 +109,7 @@ export const noAccess: AccessImage = {
   users: new PersistentMap(),
   quotas: new PersistentMap(),
   fileRevision: 0,
+  nodeFiles: new Map(),
   seededUsers: [],
   seededAcls: [],
 };
@@ -119,6 +134,13 @@ export const hasAcl = (access: AccessImage, acl: Acl): boolean =>
 
 const isSameSibling = (a: Acl, b: Acl): boolean =>
   a.operation === b.operation && a.permission === b.permission && a.host === b.host;
+
+export function hasSameLines(one: AccessFileLines, other: AccessFileLines): boolean {
+  const linesOf = ({ users, acls }: AccessFileLines) =>
+    new Set([...users.map(({ fingerprint }) => fingerprint), ...acls.map(aclText)]);
+  const [some, others] = [linesOf(one), linesOf(other)];
+  return some.size === others.size && [...some].every((line) => others.has(line));
+}
 
 export function* allAcls({ acls }: AccessImage): Generator<Acl> {
   for (const { byPattern } of acls.values()) for (const some of byPattern.values()) yield* some;
@@ -152,6 +174,10 @@ export function replayAccess(access: AccessImage, record: AccessRecord): AccessI
     case 'access-file-content': {
       const { type: _, ...fileContent } = record;
       return { ...access, fileContent };
+    }
+    case 'node-access-file': {
+      const { type: _, ...file } = record;
+      return { ...access, nodeFiles: new Map(access.nodeFiles).set(file.nodeId, file) };
     }
     case 'access-seeds':
       return { ...access, seededUsers: record.users, seededAcls: record.acls };
@@ -198,6 +224,7 @@ export function* accessRecords(access: AccessImage): Generator<AccessRecord> {
   if (access.fileRevision > 0) yield { type: 'access-file', revision: access.fileRevision };
   if (access.fileContent !== undefined)
     yield { type: 'access-file-content', ...access.fileContent };
+  for (const file of access.nodeFiles.values()) yield { type: 'node-access-file', ...file };
   const { seededUsers: users, seededAcls: acls } = access;
   if (users.length + acls.length > 0) yield { type: 'access-seeds', users, acls };
 }

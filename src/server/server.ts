@@ -310,7 +310,7 @@ export class Server {
     registerQuorumMetrics(metrics, replica, this.#data.quorum.storage);
     await metadata.enter(() => this.#broker, this.#pauses);
     await this.#clusterSettings.offer(metadata, this.#peers?.gate.whyNotEnforce);
-    await access.applyFirst(metadata);
+    await access.applyFirst(metadata, identity);
     access.warnOfSlips(replica.image);
     await this.#awaitRoomForReplicas(metadata, stateBudget.heap.limitBytes);
     this.#throwIfEnding();

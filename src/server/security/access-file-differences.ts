@@ -1,8 +1,7 @@
 import { pbkdf2Sync } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import { SCRAM, type Verifier, verifierOf } from '../../codec/scram.ts';
 import type { Timers } from '../../env/ports.ts';
-import { type AccessImage, hasAcl } from '../../metadata/access.ts';
+import { type AccessImage, hasAcl, hasSameLines } from '../../metadata/access.ts';
 import { aclText } from '../../model/acl.ts';
 import type { CheckedAccess } from './access-file.ts';
 
@@ -29,7 +28,10 @@ export async function compareAccessFile(
   }
   const names = new Set(users.map(([name]) => name));
   const texts = new Set(acls.map(aclText));
-  const content = new Set([...fingerprints, ...texts]);
+  const lines = {
+    users: users.map(([name], at) => ({ name, fingerprint: fingerprints[at]! })),
+    acls,
+  };
   return (access) => {
     const { fileContent: last, fileRevision } = access;
     const hasOldPassword = (name: string): boolean =>
@@ -46,11 +48,8 @@ export async function compareAccessFile(
         .filter((acl) => acl.permission === 'deny' && !hasAcl(access, acl))
         .map((acl) => `the ACL ${aclText(acl)} is not in the cluster`),
     ];
-    if (last?.revision === fileRevision) {
-      const applied = [...last.users.map((user) => user.fingerprint), ...last.acls.map(aclText)];
-      if (!isDeepStrictEqual(content, new Set(applied)))
-        found.push(`it has applied another content, with revision ${fileRevision}`);
-    }
+    if (last?.revision === fileRevision && !hasSameLines(last, lines))
+      found.push(`it has applied another content, with revision ${fileRevision}`);
     return [...new Set(found)];
   };
 }

@@ -115,7 +115,7 @@ export async function identityOf(
   { users, acls }: CheckedAccess,
   clusterId: string,
   timers: Timers,
-): Promise<AccessFileIdentity> {
+): Promise<Pick<AccessFileIdentity, 'digest' | 'fingerprints'>> {
   const fingerprints: string[] = [];
   for (const [name, password] of users) {
     const salt = `access.file ${clusterId} ${name}`;
@@ -124,7 +124,7 @@ export async function identityOf(
   }
   const lines = [...new Set([...fingerprints, ...acls.map(aclText)])].sort();
   const digest = createHash('sha256').update(JSON.stringify(lines)).digest('base64');
-  return { digest, fingerprints, isOld: false };
+  return { digest, fingerprints };
 }
 
 const isMap = (value: unknown): value is Record<string, unknown> =>

@@ -3,6 +3,7 @@ import { replaceFile } from '../../../../src/env/replace-file.ts';
 import { allAcls } from '../../../../src/metadata/access.ts';
 import { nodeCaller } from '../../../../src/model/caller.ts';
 import { aclsOf } from '../../../../src/model/grants.ts';
+import { nodeId } from '../../../../src/model/ids.ts';
 import { atLevel } from '../../../support/older-level.ts';
 import { ServerCluster } from '../../../support/server-cluster.ts';
 
@@ -13,31 +14,33 @@ const FIRST = { users: USERS, grants: grants('ann', 'bob', 'cy') };
 /** The cluster has had `FIRST`. Since then bob was deleted, and cy has lost its right. */
 async function changedByCommands() {
   const cluster = new ServerCluster(1, [1]);
-  const node = cluster.add(1);
-  const start = async (file: object): Promise<void> => {
-    if (node.server !== undefined) {
-      await cluster.stop(1);
-      node.machine.restart();
+  const start = async (file: object, id = 1): Promise<void> => {
+    const { server, machine } = cluster.nodes.get(id) ?? cluster.add(id);
+    if (server !== undefined) {
+      await cluster.stop(id);
+      machine.restart();
     }
     const text = Buffer.from(JSON.stringify(file));
-    await cluster.run(replaceFile(node.machine.env.files, '/', 'access.json', text));
+    await cluster.run(replaceFile(machine.env.files, '/', 'access.json', text));
     await cluster.run(
-      cluster.start(1, { 'access.file': '/access.json', 'access.mode': 'enforce' }),
+      cluster.start(id, { 'access.file': '/access.json', 'access.mode': 'enforce' }),
     );
   };
-  const api = () =>
-    node.server!.broker!.api.as({ ...nodeCaller, signal: new AbortController().signal });
+  const api = (id = 1) =>
+    cluster
+      .node(id)
+      .server!.broker!.api.as({ ...nodeCaller, signal: new AbortController().signal });
   await start(FIRST);
   const removal = { name: 'bob', passwords: [], removedMechanisms: [], removeAll: true };
   await cluster.run(api().alterUsers({ changes: [removal] }));
   await cluster.run(api().deleteAcls({ filters: grants('cy').flatMap(aclsOf) }));
-  const access = () => node.server!.image.access;
+  const access = () => cluster.node(1).server!.image.access;
   return {
     cluster,
     api,
     start,
-    differences: async () =>
-      (await cluster.run(api().listBrokerProblems())).problems
+    differences: async (id = 1) =>
+      (await cluster.run(api(id).listBrokerProblems())).problems
         .filter(({ kind }) => kind === 'settings-differ')
         .map(({ cause }) => cause),
     passwordOf: (name: string) => access().users.get(name)!.verifiers,
@@ -83,6 +86,68 @@ test('an old or empty file undoes no newer one, unless its revision is raised', 
   expect(state()).toEqual({ users: ['ann', 'cy'], allowed: ['ann'] });
 });
 
+const UNCHANGED = { users: ['ann', 'cy'], allowed: ['ann'] };
+const SMALL = { users: { ann: 'older', eve: 'e' } };
+
+test('the first file of a node that joins applies nothing, and health names that node', async () => {
+  const { start, state, passwordOf, differences } = await changedByCommands();
+  const before = passwordOf('ann');
+  for (const _life of [1, 2]) {
+    await start(SMALL, 2);
+    expect([state(), passwordOf('ann')]).toEqual([UNCHANGED, before]);
+    expect(await differences(2)).toEqual([expect.stringContaining('access.file of node 2')]);
+    expect(await differences(1)).toEqual([]);
+  }
+  await start({ ...WITH_DAN, revision: 2 }, 3);
+  expect(state()).toEqual(ONLY_DAN_ADDED);
+});
+
+test('an edit that a joining node has brought first counts at a node that had the file before', async () => {
+  const { start, state, differences } = await changedByCommands();
+  await start(WITH_DAN, 2);
+  expect(state()).toEqual(UNCHANGED);
+  await start(WITH_DAN);
+  expect([state(), await differences(2)]).toEqual([ONLY_DAN_ADDED, []]);
+});
+
+test('an edit of a file that differs applies only what was edited', async () => {
+  const { start, state, passwordOf } = await changedByCommands();
+  const before = passwordOf('ann');
+  await start(SMALL, 2);
+  await start({ users: { ...SMALL.users, bob: 'b', dan: 'd' }, grants: grants('cy', 'dan') }, 2);
+  expect([state(), passwordOf('ann')]).toEqual([ONLY_DAN_ADDED, before]);
+});
+
+test('what a node has missed of an edit counts when the node that brought it follows', async () => {
+  const { start, state } = await changedByCommands();
+  await start(FIRST, 2);
+  await start(WITH_DAN);
+  const next = { ...FIRST, users: { ...USERS, eve: 'e' } };
+  for (const id of [2, 1]) await start(next, id);
+  expect(state()).toEqual({ ...UNCHANGED, users: ['ann', 'cy', 'eve'] });
+});
+
+test('the file of a node with an empty disk is a first file', async () => {
+  const { cluster, api, start, state } = await changedByCommands();
+  await start(FIRST, 2);
+  cluster.wipe(2);
+  await cluster.pass(30_000);
+  await cluster.run(api().replaceBroker(nodeId(2), true));
+  await start(SMALL, 2);
+  expect(state()).toEqual(UNCHANGED);
+});
+
+test('the upgrade notes the file of each node', async () => {
+  const { cluster, api, start, state } = await atLevel(8, changedByCommands);
+  await start(FIRST, 2);
+  await cluster.run(api().upgradeCluster({ validateOnly: false }));
+  await cluster.pass(1_000);
+  await start(SMALL, 3);
+  expect(state()).toEqual(UNCHANGED);
+  await start(WITH_DAN, 2);
+  expect(state()).toEqual(ONLY_DAN_ADDED);
+});
+
 test('the upgrade revives nothing, and the first edit after it counts', async () => {
   const { cluster, api, start, state } = await atLevel(8, changedByCommands);
   await start(FIRST);
@@ -126,4 +191,10 @@ test('a denial that would miss stops no restart with a revision that the cluster
   const { start, state } = await atLevel(8, changedByCommands);
   await start(MISSING);
   expect(state()).toEqual({ users: ['ann', 'cy'], allowed: ['ann'] });
+});
+
+test('a denial that would miss stops no node whose file applies nothing', async () => {
+  const { start, state } = await changedByCommands();
+  await start(MISSING, 2);
+  expect(state()).toEqual(UNCHANGED);
 });

@@ -381,7 +381,8 @@ export interface ApplyAccessFileRequest {
 export interface AccessFileIdentity {
   readonly digest: string;
   readonly fingerprints: readonly string[];
-  readonly isOld: boolean;
+  readonly nodeId: number;
+  readonly directoryId: string;
 }
 
 export interface ApplyAccessFileResponse {

@@ -9,6 +9,8 @@ export interface User {
   readonly userId: number;
   /** At least one, and one for each mechanism at most. */
   readonly verifiers: readonly Verifier[];
+  /** Its verifiers were set one by one. Otherwise they count as one password, and end together. */
+  readonly isSeparate?: true;
 }
 
 /**

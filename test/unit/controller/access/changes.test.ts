@@ -107,10 +107,7 @@ test('a user ends with its last password, and is not created twice', () => {
   const plan = planAt();
   alterUsers(plan, [user()]);
   expect(alterUsers(plan, [user({ exists: false })])[0].error.name).toBe('DUPLICATE_RESOURCE');
-  for (const { mechanism } of passwords) {
-    expect(plan.image.access.users.size).toBe(1);
-    alterUsers(plan, [user({ passwords: [], removedMechanisms: [mechanism] })]);
-  }
+  alterUsers(plan, [user({ passwords: [], removedMechanisms: [passwords[0].mechanism] })]);
   expect(plan.image.access.users.size).toBe(0);
 });
 

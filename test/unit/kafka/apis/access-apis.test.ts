@@ -1,6 +1,8 @@
 import { pbkdf2Sync } from 'node:crypto';
 import { expect, test } from 'vitest';
+import { accessOf } from '../../../support/access-world.ts';
 import { codesIn, logIn } from '../../../support/kafka-rights.ts';
+import { atLevel } from '../../../support/older-level.ts';
 import { securedWorld } from '../secured-world.ts';
 
 /** In this mode these APIs need no login. */
@@ -154,6 +156,65 @@ test('a user is made, described, logs in with its one mechanism, and is deleted'
   expect(twice.results).toMatchObject([{ errorCode: 92 }]);
   await call('AlterUserScramCredentials', 0, { ...USER, upsertions: [] });
   expect(codesIn(await call('DescribeUserScramCredentials', 0, { name: 'a' }))).toEqual([91]);
+});
+
+async function withOldPassword() {
+  const { call, connect, world } = await open();
+  await accessOf(world).setPassword('a', 'old');
+  const set = (mechanism: 1 | 2, password: string) => {
+    const [bytes, digest] = mechanism === 1 ? [32, 'sha256'] : [64, 'sha512'];
+    const saltedPassword = pbkdf2Sync(password, salt, 8192, bytes, digest);
+    return call('AlterUserScramCredentials', 0, {
+      ...USER,
+      mechanism,
+      saltedPassword,
+      deletions: [],
+    });
+  };
+  return {
+    set,
+    remove: (mechanism: 1 | 2) =>
+      call('AlterUserScramCredentials', 0, { ...USER, mechanism, upsertions: [] }),
+    async ways(password: string) {
+      const ways: number[] = [];
+      for (const bits of [256, 512])
+        if ((await logIn(connect().call, 'a', password, `SCRAM-SHA-${bits}`)).errorCode === 0)
+          ways.push(bits);
+      return ways;
+    },
+  };
+}
+
+test.each([
+  [1, 256],
+  [2, 512],
+] as const)(
+  'a password of both mechanisms ends with that of mechanism %i',
+  async (mechanism, bits) => {
+    const rotated = await withOldPassword();
+    await rotated.set(mechanism, 'new');
+    expect([await rotated.ways('old'), await rotated.ways('new')]).toEqual([[], [bits]]);
+    const deleted = await withOldPassword();
+    await deleted.remove(mechanism);
+    expect(await deleted.ways('old')).toEqual([]);
+  },
+);
+
+test('passwords that are set one by one stay apart, as in Kafka', async () => {
+  const { set, remove, ways } = await withOldPassword();
+  await set(2, 'first');
+  for (const mechanism of [1, 2] as const) await set(mechanism, 'new');
+  expect(await ways('new')).toEqual([256, 512]);
+  await remove(1);
+  expect(await ways('new')).toEqual([512]);
+});
+
+test('at level 8, too, two calls set both mechanisms', async () => {
+  const { set, ways } = await atLevel(8, withOldPassword);
+  for (const password of ['new', 'newer']) {
+    for (const mechanism of [1, 2] as const) await set(mechanism, password);
+    expect(await ways(password)).toEqual([256, 512]);
+  }
 });
 
 test.each([

@@ -93,3 +93,7 @@ export function reasonOf(principal: string, asked: Right, acl: Acl | undefined):
   const implied = isImplied ? `, as ${acl.operation} implies ${right.operation}` : '';
   return `this ACL allows ${what}${implied}: ${aclText(acl)}`;
 }
+
+/** Why a denial for a super user is refused. */
+export const deniesSuperUser = (principal: string): string =>
+  `this denial would block nothing: ${principal} is in super.users. First remove it from super.users on each node, and restart them; if it has a password, "varve user password" or "varve user delete" ends that at once`;

@@ -14,6 +14,7 @@ const kindsOfSoundNodes = {
   'broker-empty': 'warning',
   'files-set-aside': 'warning',
   'settings-differ': 'warning',
+  'denial-ignored': 'warning',
   'access-mode-missing': 'error',
   'backup-expiring': 'warning',
   'replicas-not-checked': 'error',

@@ -2,6 +2,7 @@ import type { Subject } from '../../access/decision.ts';
 import { COORDINATOR_TOPICS, type MetadataImage, topicByName } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';
+import { isSuperUser } from '../../operations/super-users.ts';
 import type { Archive } from '../archive.ts';
 import type { Cluster, Snapshot } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
@@ -190,8 +191,7 @@ async function newestAfter(
 export async function loginOf({ client }: Cluster): Promise<Login> {
   const admin = client.admin();
   const { principal, host } = await admin.describeCaller();
-  const { allowed, acl } = await admin.explainAccess({ operation: 'Alter', cluster: true });
-  return { principal, host, isSuperUser: allowed && acl === undefined };
+  return { principal, host, isSuperUser: await isSuperUser(admin, principal) };
 }
 
 async function countSchedules(

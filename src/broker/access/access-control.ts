@@ -152,7 +152,7 @@ export class AccessControl {
   }
 
   hasIfEnforced(caller: Subject, need: Need): boolean {
-    if (this.#isSuper(caller)) return true;
+    if (this.isSuper(caller)) return true;
     const { access } = this.#deps.metadata.image;
     const isOwn = need.isOnAny
       ? isAllowedOnAny(access, caller, need.operation, need.resource)
@@ -177,7 +177,7 @@ export class AccessControl {
     subject: Subject,
     right: Right,
   ): { readonly allowed: boolean; readonly reason: string; readonly acl?: Acl | undefined } {
-    if (this.#isSuper(subject))
+    if (this.isSuper(subject))
       return { allowed: true, reason: `${subject.principal} is in super.users` };
     const source = this.#sourceLacking(subject, right);
     if (source !== undefined) return this.explain(subject, source);
@@ -209,7 +209,7 @@ export class AccessControl {
     return (isFree ? undefined : quotaOf(access, client, key)?.rate) ?? Number.POSITIVE_INFINITY;
   }
 
-  #isSuper({ principal }: Subject): boolean {
+  isSuper({ principal }: Pick<Subject, 'principal'>): boolean {
     return principal === nodeCaller.principal || this.#superUsers.has(principal);
   }
 

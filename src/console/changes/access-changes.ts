@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { deniesSuperUser } from '../../access/wording.ts';
 import { orNothing } from '../../client/admin/briefly.ts';
 import type { Admin } from '../../client/api/admin.ts';
 import type { RetentionHoldOptions } from '../../client/api/admin-access.ts';
@@ -17,6 +18,7 @@ import { ApiError } from '../../model/errors.ts';
 import { aclsOf, type Grant } from '../../model/grants.ts';
 import { counted } from '../../model/quantities.ts';
 import { withUnit } from '../../operations/setting-text.ts';
+import { isSuperUser } from '../../operations/super-users.ts';
 import type { AccessChange, Preview } from '../api.ts';
 import { aclName, list, oneOf, text, user } from '../inputs.ts';
 import { Refusal } from '../refusal.ts';
@@ -87,6 +89,8 @@ export const accessChanges: Readonly<Record<AccessChange, Change>> = {
     if ((await admin.describeCaller()).mode === 'off') throw new Refusal(409, ACLS_ARE_OFF.detail);
     const missed = acls.map(whyDeniesNothing).find((why) => why !== undefined);
     if (missed !== undefined) throw new Refusal(400, missed);
+    if (wanted.deny && (await isSuperUser(admin, wanted.user)))
+      throw new Refusal(400, deniesSuperUser(principalOf(wanted.user)));
     const count = counted(acls.length, 'ACL');
     const whom = wanted.user === '*' ? 'everybody' : principalOf(wanted.user);
     const { force, ...holds } = await endedHolds(admin, { createdAcls: acls });

@@ -51,10 +51,8 @@ async function startSecured(outer: Site): Promise<void> {
       secrets.push(readFileSync(`${site.folder}/${name}.password`, 'utf8').trim());
     match(node.text, /"event":"denial","principal":"User:shop"/);
     ok(!secrets.some((secret) => node.text.includes(secret)), 'the log has a password');
-    await type(
-      site,
-      `${login}\nvarve acl grant admin --admin --deny\nvarve user password admin --generate`,
-    );
+    await rejects(type(site, `${login}\nvarve acl grant admin --admin --deny`), /super\.users/);
+    await type(site, `${login}\nvarve user password admin --generate`);
   }
   // The way back after a lock-out. The same file must change nothing.
   const again = start.trim().split('\n').at(-1)!;
@@ -63,7 +61,7 @@ async function startSecured(outer: Site): Promise<void> {
     await rejects(type(site, `${login}\nvarve acl list`), /password is wrong/);
   }
   await using _node = await serving(site, `openssl rand -hex 24 >admin.password\n${again}`);
-  match(await type(site, `${login}\nvarve acl revoke admin --all`), /deny/);
+  match(await type(site, `${login}\nvarve acl list`), /User:shop/);
 }
 
 async function secureRunning(outer: Site): Promise<void> {

@@ -218,3 +218,12 @@ test('a file with ACLs changes nothing while the mode is off', async () => {
   await expect(run(apply(admin, text))).rejects.toThrow(/^f:2: .*access.mode is off/);
   await expect(run(admin.describeTopic('fresh'))).rejects.toThrow('fresh');
 });
+
+test('a denial for a super user is refused before any step', async () => {
+  const { run, user, admin: root, failure } = await securedWorld();
+  const { principal } = await run(root.describeCaller());
+  const admin = (await user('ops', { admin: true })).admin();
+  const text = `topics: { fresh: }\nacls: [{ user: '${principal}', group: g, deny: true }]`;
+  expect((await failure(apply(admin, text))).message).toMatch(/^f:2: .*is in super.users/);
+  expect(await run(admin.listTopics())).toEqual([]);
+});

@@ -184,6 +184,13 @@ test.each(['CN=denied --consumer *.pii', 'CN=denied --group a*b', 'guest.* --adm
   },
 );
 
+test('a denial for a super user is refused', async () => {
+  const { username } = broker.adminAuth;
+  const { code, stderr } = await admin(`acl grant ${username} --admin --deny --yes`);
+  expect([code, stderr]).toEqual([4, expect.stringContaining('remove it from super.users')]);
+  expect((await admin(`acl list ${username}`)).stdout).not.toContain('deny');
+});
+
 test('a * within the name of a user gets a warning', async () => {
   expect((await admin('acl grant guest.* --group g')).stderr).toContain('* stands for itself');
   expect((await admin('acl grant CN=*.example.com --group g')).stderr).toBe('');

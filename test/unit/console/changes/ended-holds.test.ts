@@ -34,3 +34,10 @@ test.for<[AccessChange, object]>([
   await run(warned.apply());
   expect(await run(admin.listRetentionHolds())).toEqual([]);
 });
+
+test('no preview promises a denial for a super user', async () => {
+  const { run, admin } = await securedWorld();
+  const input = { user: (await run(admin.describeCaller())).principal, admin: true, deny: true };
+  const preview = accessChanges.grant(input, { admin, polling: admin } as Means);
+  await expect(run(preview)).rejects.toThrow('is in super.users');
+});

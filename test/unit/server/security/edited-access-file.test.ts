@@ -14,7 +14,7 @@ const FIRST = { users: USERS, grants: grants('ann', 'bob', 'cy') };
 /** The cluster has had `FIRST`. Since then bob was deleted, and cy has lost its right. */
 async function changedByCommands() {
   const cluster = new ServerCluster(1, [1]);
-  const start = async (file: object, id = 1): Promise<void> => {
+  const start = async (file: object, id = 1, more = {}): Promise<void> => {
     const { server, machine } = cluster.nodes.get(id) ?? cluster.add(id);
     if (server !== undefined) {
       await cluster.stop(id);
@@ -23,7 +23,7 @@ async function changedByCommands() {
     const text = Buffer.from(JSON.stringify(file));
     await cluster.run(replaceFile(machine.env.files, '/', 'access.json', text));
     await cluster.run(
-      cluster.start(id, { 'access.file': '/access.json', 'access.mode': 'enforce' }),
+      cluster.start(id, { 'access.file': '/access.json', 'access.mode': 'enforce', ...more }),
     );
   };
   const api = (id = 1) =>
@@ -197,4 +197,23 @@ test('a denial that would miss stops no node whose file applies nothing', async 
   const { start, state } = await changedByCommands();
   await start(MISSING, 2);
   expect(state()).toEqual(UNCHANGED);
+});
+
+test("health names a super user's denial, from a file, from Kafka's protocol or from before", async () => {
+  const { cluster, api, start } = await changedByCommands();
+  const denial = (user: string) => ({ user, group: 'g', deny: true });
+  const ignored = async () =>
+    (await cluster.run(api().listBrokerProblems())).problems
+      .filter(({ kind }) => kind === 'denial-ignored')
+      .map(({ cause }) => cause);
+  await cluster.run(api().createAcls({ acls: ['early', '*'].map(denial).flatMap(aclsOf) }));
+  expect(await ignored()).toEqual([]);
+  const file = { ...FIRST, grants: [...FIRST.grants, denial('filed')] };
+  await start(file, 1, { 'super.users': 'User:early;User:filed;User:late;User:ann' });
+  const acls = aclsOf(denial('late'));
+  await expect(cluster.run(api().createAcls({ acls }))).rejects.toThrow('is in super.users');
+  await cluster.run(api().createAcls({ acls }, 'as by Kafka'));
+  expect(await ignored()).toEqual([
+    expect.stringMatching(/User:early.*User:filed.*User:late(?!.*ann)/),
+  ]);
 });

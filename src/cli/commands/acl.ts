@@ -77,16 +77,23 @@ export function addAcl(program: Command, context: CommandContext): void {
 
   const revoke = withGrant('revoke', 'take back what grant with the same options gave').option(
     '--all',
-    'all ACLs of the user',
+    'all grants of the user, or with --deny all its denials',
   );
   addAdminOptions(revoke).action(async (user, options) => {
     const fields = grantFields(options);
-    if (options.all && Object.keys(fields).length > 0)
+    if (options.all && Object.keys(fields).some((field) => field !== 'deny'))
       throw new CommandError(ExitCode.usage, '--all goes with no other option that names a right');
     await withAdmin(context, options, async (admin, call) => {
+      const kept =
+        options.all && !options.deny
+          ? await admin.listAcls({ principal: user, permission: 'deny' }, call)
+          : [];
       const acls = await confirming(options, context, (force) =>
         options.all
-          ? admin.deleteAcls({ principal: user }, { ...call, force })
+          ? admin.deleteAcls(
+              { principal: user, permission: options.deny ? 'deny' : 'allow' },
+              { ...call, force },
+            )
           : admin.revoke({ user, ...fields }, { ...call, force }),
       );
       // The user may still have the right through a prefix or a wildcard, so silence would mislead.
@@ -94,6 +101,10 @@ export function addAcl(program: Command, context: CommandContext): void {
         throw new CommandError(
           ExitCode.notFound,
           `${user} has no such ACL; "varve acl list" shows those that there are`,
+        );
+      if (kept.length > 0)
+        context.errors.tell(
+          `note: the denials of ${printable(user)} stay; --all --deny lifts them\n`,
         );
       if (!options.all && acls.length < aclsOf({ user, ...fields }).length)
         context.errors.tell(

@@ -60,6 +60,19 @@ test('a role is granted, listed, explained and revoked', async () => {
   });
 });
 
+test('revoking all rights lifts no denial, unless it says so', async () => {
+  await admin('acl grant CN=intern --group a');
+  await admin('acl grant CN=intern --group b --deny');
+  const revoked = async (options: string) => {
+    const { stdout, stderr } = await admin(`acl revoke CN=intern ${options} --json`);
+    return [JSON.parse(stdout).map(({ permission }) => permission), stderr];
+  };
+  expect(await revoked('--all')).toEqual([['allow'], expect.stringContaining('--all --deny')]);
+  await admin('acl grant CN=intern --group a');
+  expect(await revoked('--all --deny')).toEqual([['deny'], '']);
+  expect(await revoked('--all')).toEqual([['allow'], '']);
+});
+
 test('a generated password works from a file, until it is changed', async () => {
   const password = (await admin('user create job --generate')).stdout.trim();
   const env = memoryEnv();

@@ -5,6 +5,7 @@ import {
   modeOf,
   principalsIn,
 } from '../../access/access-config.ts';
+import { originsOf } from '../../access/copied-topics.ts';
 import { decidingAcl, isAllowed, isAllowedOnAny, type Subject } from '../../access/decision.ts';
 import { DecisionCache } from '../../access/decision-cache.ts';
 import { Quotas, quotaOf } from '../../access/quotas.ts';
@@ -20,7 +21,7 @@ import type { Refusal } from '../../model/refusal.ts';
 import type { AuditLog } from '../../telemetry/audit-log.ts';
 import type { Counter, Family, Metrics } from '../../telemetry/metrics.ts';
 import { readGauges } from '../../telemetry/metrics.ts';
-import { type Need, onTopicsOfQueue } from '../use-cases/rights.ts';
+import { type Need, onTopic, onTopicsOfQueue } from '../use-cases/rights.ts';
 import { Staleness, type StalenessDeps } from './staleness.ts';
 
 export interface AccessControlDeps extends Omit<StalenessDeps, 'onChange'> {
@@ -162,15 +163,22 @@ export class AccessControl {
   }
 
   /**
-   * The redriven jobs of a queue are copies from its topics, so their reader needs Read on those,
-   * too.
+   * Redriven jobs and dead letters are copies from the topics of a queue, so a denial of Read on
+   * those holds for them. The reader of redriven jobs needs Read on those topics, too.
    */
   #sourceLacking(caller: Subject, right: Right): Right | undefined {
+    if (right.operation !== 'Read' || right.resource !== 'topic') return undefined;
     const { image } = this.#deps.metadata;
-    const isRead = right.operation === 'Read' && right.resource === 'topic';
-    const queue = isRead ? queueOfRedriveTopic(right.name) : undefined;
-    if (queue === undefined || !isAllowed(image.access, caller, right)) return undefined;
-    return onTopicsOfQueue(queue)(image).find((source) => !isAllowed(image.access, caller, source));
+    const origins = originsOf(image.queues, right.name);
+    if (origins.length === 0 || !isAllowed(image.access, caller, right)) return undefined;
+    const queue = queueOfRedriveTopic(right.name);
+    const needed = queue === undefined ? [] : onTopicsOfQueue(queue)(image);
+    return (
+      needed.find((source) => !isAllowed(image.access, caller, source)) ??
+      origins
+        .map((name) => onTopic('Read', name))
+        .find((origin) => decidingAcl(image.access, caller, origin)?.permission === 'deny')
+    );
   }
 
   explain(

@@ -207,6 +207,26 @@ test('the redriven jobs of a queue need Read on its topics', async () => {
   expect((await read()).error.name).toBe('NONE');
 });
 
+test('a denial of Read on a topic holds for the copies of its jobs', async () => {
+  const { world, as, grant } = await open();
+  const [first, second] = ['q.dead-letters', 'r.dead-letters'];
+  await world.run(world.useCases.createQueue(queue()));
+  await world.run(world.useCases.createQueue(queue({ name: 'r', topics: [first] })));
+  for (const user of ['eve', 'bob']) await grant({ user, consumer: '*', group: '*' });
+  await grant({ user: 'ann', consumer: first });
+  const terms = { minBytes: 0, maxBytes: 1e6, maxWaitMs: 0, isolation: 'read_uncommitted' };
+  const read = async (user: string, topic: string) =>
+    (await world.run(as(user).fetchOnce([{ ...claim, topic }], terms).answered))[0].error.name;
+  expect(await read('eve', second)).toBe('NONE');
+  await grant({ user: 'eve', operation: 'Read', topic: 't', deny: true });
+  for (const topic of [first, second, '__redrive.r'])
+    expect(await read('eve', topic)).toBe('TOPIC_AUTHORIZATION_FAILED');
+  await expect(world.run(as('eve').listDeadLetters({ name: 'q' }))).rejects.toThrow(
+    'Read on topic "t"',
+  );
+  expect(await read('ann', first)).toBe('NONE');
+});
+
 test('a share consumer does not send its topic into dead letters that it may not write', async () => {
   const { world, as, grant } = await open({ 'offsets.topic.num.partitions': '1' });
   await grant(

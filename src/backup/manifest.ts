@@ -115,6 +115,17 @@ export interface TopicBackup {
   readonly partitions: readonly PartitionBackup[];
 }
 
+/** The access file that a cluster followed. */
+export interface SavedAccessFile {
+  readonly users: readonly string[];
+  /** The users whose password was still that of the file. */
+  readonly seededUsers: readonly string[];
+  /** By `aclText`. */
+  readonly acls: readonly string[];
+  /** Of this file, and of the earlier ones with its revision. */
+  readonly digests: readonly string[];
+}
+
 /** One complete backup. It and its pages name all its files, so it needs no other manifest. */
 export interface Manifest {
   readonly id: string;
@@ -134,6 +145,8 @@ export interface Manifest {
   readonly nextProducerId: number;
   /** Users, ACLs, quotas, settings of groups and queues: records of the metadata log, in base64. */
   readonly metadata: readonly string[];
+  /** Missing without such a file, and below metadata.version 9. */
+  readonly accessFile?: SavedAccessFile;
   /** With the internal topics of groups, queues and schedules. */
   readonly topics: readonly TopicBackup[];
   /** The topics that the cluster had, and that `--exclude` left out. */

@@ -1,14 +1,17 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
+  type AccessFileLines,
   type AccessImage,
   type AccessRecord,
   allAcls,
   hasAcl,
   noAccess,
+  replayAccess,
 } from '../../metadata/access.ts';
 import { type Acl, aclText } from '../../model/acl.ts';
+import type { SavedAccessFile } from '../manifest.ts';
 import type { Facts, Warn } from './inspect-target.ts';
-import { withAcls } from './saved-access.ts';
+import { type SavedAccess, withAcls } from './saved-access.ts';
 
 /**
  * What becomes of a user or a right. One that is `kept` differs from the backup, or is not in it.
@@ -28,15 +31,26 @@ export const NO_ACCESS_STEP: AccessStep = { users: [], rights: [], records: [] }
 
 /**
  * The backup wins over what an access file has seeded: the original had that file, too, and its
- * admins have changed things since. What people have made in the new cluster stays.
+ * admins have changed things since. But what was taken away by an edit of that file after the backup
+ * stays away. What people have made in the new cluster stays.
  */
-export function planAccess({ cluster, original, login }: Facts, warn: Warn): AccessStep {
+export function planAccess({ cluster, original, login, options }: Facts, warn: Warn): AccessStep {
   const { access } = cluster.image;
-  const saved = original.access!;
-  const whyKept: WhyKept = (principal, isSeeded) => {
+  const old = !options.revives && isEditedSince(original, access) ? original.file : undefined;
+  const saved = old
+    ? withoutRemovals(original.access!, old, access.fileContent!, warn)
+    : original.access!;
+  const [oldPasswords, oldAcls] = [new Set(old?.seededUsers), new Set(old?.acls)];
+  const isNewer = (subject: string | Acl): boolean =>
+    typeof subject === 'string'
+      ? oldPasswords.has(subject)
+      : old !== undefined && subject.permission === 'deny' && !oldAcls.has(aclText(subject));
+  const whyKept: WhyKept = (subject, isSeeded) => {
     if (!isSeeded) return 'the cluster has it already';
     if (access.fileRevision > saved.fileRevision)
       return `access.file has revision ${access.fileRevision}, and the backup only ${saved.fileRevision}`;
+    if (isNewer(subject)) return 'access.file has changed since the backup';
+    const principal = typeof subject === 'string' ? `User:${subject}` : subject.principal;
     return principal === login.principal ? 'this restore logs in with it' : undefined;
   };
   const users = [...planUsers(access, saved, whyKept, warn)];
@@ -54,7 +68,44 @@ export function planAccess({ cluster, original, login }: Facts, warn: Warn): Acc
   return { users, rights, records };
 }
 
-type WhyKept = (principal: string, isSeeded: boolean) => string | undefined;
+/** Whether the cluster follows a file that the original has never followed, nor outgrown. */
+function isEditedSince({ access, file }: SavedAccess, { fileContent }: AccessImage): boolean {
+  if (file === undefined || fileContent === undefined) return false;
+  const { revision, digests } = fileContent;
+  if (revision !== access!.fileRevision) return revision > access!.fileRevision;
+  return !file.digests.includes(digests.at(-1)!);
+}
+
+/** As at an edit, a user goes with its grants. No denial is lifted. */
+function withoutRemovals(
+  saved: AccessImage,
+  old: SavedAccessFile,
+  file: AccessFileLines,
+  warn: Warn,
+): AccessImage {
+  const names = new Set(file.users.map(({ name }) => name));
+  const users = old.users.filter((name) => !names.has(name) && saved.users.has(name));
+  const principals = new Set(users.map((name) => `User:${name}`));
+  const [had, has] = [new Set(old.acls), new Set(file.acls.map(aclText))];
+  const acls = [...allAcls(saved)].filter(
+    (acl) =>
+      acl.permission === 'allow' &&
+      !has.has(aclText(acl)) &&
+      (had.has(aclText(acl)) || principals.has(acl.principal)),
+  );
+  for (const what of [
+    ...users.map((name) => `user ${name}`),
+    ...acls.map((acl) => `the ACL "${aclText(acl)}"`),
+  ])
+    warn(`${what} is left out, as access.file has lost it since the backup; --revive restores it`);
+  return [
+    ...users.map((name): AccessRecord => ({ type: 'remove-user', name })),
+    ...acls.map((acl): AccessRecord => ({ type: 'remove-acl', ...acl })),
+  ].reduce(replayAccess, saved);
+}
+
+/** The subject is a user's name or an ACL. */
+type WhyKept = (subject: string | Acl, isSeeded: boolean) => string | undefined;
 
 function* planUsers(
   access: AccessImage,
@@ -65,7 +116,7 @@ function* planUsers(
   const seeded = new Set(access.seededUsers);
   for (const user of [...new Set([...saved.users.keys(), ...access.users.keys()])].sort()) {
     const [present, wanted] = [access.users.get(user), saved.users.get(user)];
-    const reason = whyKept(`User:${user}`, seeded.has(user));
+    const reason = whyKept(user, seeded.has(user));
     if (present === undefined || isDeepStrictEqual(present.verifiers, wanted?.verifiers)) {
       yield { user, fate: 'restored' };
     } else if (reason !== undefined) {
@@ -93,7 +144,7 @@ function* planRights(
   for (const acl of allAcls(saved)) yield { acl, fate: 'restored' };
   for (const acl of allAcls(access)) {
     if (hasAcl(saved, acl)) continue;
-    const reason = whyKept(acl.principal, hasAcl(seeded, acl));
+    const reason = whyKept(acl, hasAcl(seeded, acl));
     warn(
       reason === undefined
         ? `the ACL "${aclText(acl)}" of access.file is removed, as the backup lacks it`

@@ -7,7 +7,7 @@ import {
   replayAccess,
 } from '../../metadata/access.ts';
 import type { Acl } from '../../model/acl.ts';
-import type { Manifest } from '../manifest.ts';
+import type { Manifest, SavedAccessFile } from '../manifest.ts';
 import { metadataOf } from './backup-metadata.ts';
 
 /** Who could do what in the original. */
@@ -15,6 +15,7 @@ export interface SavedAccess {
   readonly mode: string;
   /** Undefined if the source does not tell. */
   readonly access?: AccessImage;
+  readonly file?: SavedAccessFile | undefined;
 }
 
 /**
@@ -26,9 +27,10 @@ export function savedAccessOf(
   chosen: Manifest,
   newest: Manifest | undefined,
   present: AccessImage,
-): Required<SavedAccess> {
+): SavedAccess {
   const old = accessIn(chosen);
-  if (newest === undefined) return { mode: chosen.accessMode, access: old };
+  if (newest === undefined)
+    return { mode: chosen.accessMode, access: old, file: chosen.accessFile };
   const now = accessIn(newest);
   const users = [...now.users.values()].filter(({ name }) =>
     [old, present].some((each) => each.users.has(name)),
@@ -41,7 +43,7 @@ export function savedAccessOf(
     withAcls({ ...noAccess, fileRevision: now.fileRevision }, [...acls, ...denialsIn(old)]),
   );
   const isStricter = strictnessOf(newest.accessMode) > strictnessOf(chosen.accessMode);
-  return { mode: (isStricter ? newest : chosen).accessMode, access };
+  return { mode: (isStricter ? newest : chosen).accessMode, access, file: newest.accessFile };
 }
 
 export const denialsIn = (access: AccessImage): Acl[] =>

@@ -1,4 +1,4 @@
-import { createHash, pbkdf2Sync } from 'node:crypto';
+import { pbkdf2Sync } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import { accessSettings } from '../../access/access-config.ts';
 import { passwordIn } from '../../codec/password-text.ts';
@@ -110,7 +110,10 @@ export function checkFirstAccess(
   }
 }
 
-/** The metadata store it, so it is as hard to guess a password from as from a verifier. */
+/**
+ * The metadata store it, so a guess of a password costs as much as with a verifier. The digest is
+ * the same in all clusters, so that a restore can tell an old file from an edited one.
+ */
 export async function identityOf(
   { users, acls }: CheckedAccess,
   clusterId: string,
@@ -119,13 +122,21 @@ export async function identityOf(
   const fingerprints: string[] = [];
   for (const [name, password] of users) {
     const salt = `access.file ${clusterId} ${name}`;
-    fingerprints.push(pbkdf2Sync(password, salt, MIN_ITERATIONS, 32, 'sha256').toString('base64'));
+    fingerprints.push(slowHash(password, salt));
     await new Promise<void>((resolve) => timers.nextTurn(resolve));
   }
-  const lines = [...new Set([...fingerprints, ...acls.map(aclText)])].sort();
-  const digest = createHash('sha256').update(JSON.stringify(lines)).digest('base64');
+  const sorted = users.toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const salt = [
+    'access.file',
+    sorted.map(([name]) => name),
+    [...new Set(acls.map(aclText))].sort(),
+  ];
+  const digest = slowHash(JSON.stringify(sorted), JSON.stringify(salt));
   return { digest, fingerprints };
 }
+
+const slowHash = (secret: string, salt: string): string =>
+  pbkdf2Sync(secret, salt, MIN_ITERATIONS, 32, 'sha256').toString('base64');
 
 const isMap = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);

@@ -2,6 +2,11 @@ import { expect, test } from 'vitest';
 import { saltPassword } from '../../../../src/codec/scram.ts';
 import { nodeCaller } from '../../../../src/model/caller.ts';
 import { aclsOf } from '../../../../src/model/grants.ts';
+import {
+  checkFirstAccess,
+  type FirstAccess,
+  identityOf,
+} from '../../../../src/server/security/access-file.ts';
 import { anotherClient } from '../../../support/client-world.ts';
 import { passwordOf } from '../../../support/secured-world.ts';
 import { type BackupWorld, backupWorld } from '../backup-world.ts';
@@ -94,6 +99,85 @@ test('an access file of a higher revision wins, and the plan names what it bring
   expect(await whoWrites(other)).toEqual([true, true, true, false]);
   for (const subject of ['user shop', 'user dismissed', 'User:revoked'])
     expect(other.warnings).toContainEqual(expect.stringMatching(`${subject}.*has revision 2`));
+});
+
+const FILE = {
+  users: Object.fromEntries(['root', ...WRITERS].map((name) => [name, passwordOf(name).password])),
+  grants: [{ user: 'root', admin: true }, ...WRITERS.map((user) => ({ user, producer: 't' }))],
+};
+const { dismissed: _, ...STAYING } = FILE.users;
+const DENIAL = { user: 'shop', group: 'g', deny: true };
+const EDITED = {
+  users: { ...STAYING, shop: secondPassword.password },
+  grants: [...FILE.grants.slice(0, 2), DENIAL],
+};
+
+/** As a node does that starts with each of these files in turn. Returns the admin of root. */
+async function startWith(world: BackupWorld, ...files: FirstAccess[]) {
+  const { broker, image } = world.cluster.servers.node(1).server!;
+  for (const given of files) {
+    const file = checkFirstAccess(given, Error);
+    const own = await world.run(identityOf(file, image.cluster.clusterId, world.env.timers));
+    const users = file.users.map(([name, password]) => ({
+      name,
+      passwords: saltPassword(password, world.env.random),
+      removedMechanisms: [],
+      removeAll: false,
+    }));
+    const request = { ...file, users, identity: { ...own, nodeId: 1, directoryId: 'd' } };
+    await world.run(broker.services.controller.applyAccessFile(request, nodeCaller));
+    await world.pass(50);
+  }
+  const root = (await anotherClient(world, { auth })).admin();
+  await world.run(root.alterBrokerConfigs({ set: { 'access.mode': 'enforce' } }));
+  return root;
+}
+
+async function backedUpWith(...files: FirstAccess[]) {
+  const world = await backupWorld();
+  await world.cluster.addTopic('t');
+  const root = await startWith(world, ...files);
+  await world.backUp({ auth });
+  return { world, root, other: await world.another({ seed: 2 }) };
+}
+
+test.each([1, 2])(
+  'what an edit with revision %i took away after the backup stays away',
+  async (revision) => {
+    const { other } = await backedUpWith(FILE);
+    const root = await startWith(other, { ...EDITED, revision });
+    await other.restore({ auth });
+    expect(await whoWrites(other)).toEqual([false, false, false, true]);
+    expect((await other.run(root.listUsers())).map(({ name }) => name)).not.toContain('dismissed');
+    expect(await other.run(root.listAcls({ permission: 'deny' }))).toEqual(aclsOf(DENIAL));
+    for (const subject of ['user dismissed', 'User:revoked'])
+      expect(other.warnings).toContainEqual(expect.stringMatching(`${subject}.*--revive`));
+  },
+);
+
+test('what an edit took away after the backup comes back on request', async () => {
+  const { other } = await backedUpWith(FILE);
+  await startWith(other, EDITED);
+  await other.restore({ auth, revives: true });
+  expect(await whoWrites(other)).toEqual([true, true, true, false]);
+});
+
+test('a file from before an edit revives nothing', async () => {
+  const { other } = await backedUpWith(FILE, EDITED);
+  await startWith(other, FILE);
+  await other.restore({ auth });
+  expect(await whoWrites(other)).toEqual([false, false, false, true]);
+});
+
+test('an edited file revives nothing that a command has taken away', async () => {
+  const { world, root, other } = await backedUpWith(FILE);
+  await world.run(root.setPassword('shop', secondPassword.password));
+  await world.run(root.revoke({ user: 'revoked', producer: 't' }));
+  await world.run(root.deleteUser('dismissed'));
+  await world.backUp({ auth });
+  await startWith(other, { ...FILE, grants: [...FILE.grants, DENIAL] });
+  await other.restore({ auth });
+  expect(await whoWrites(other)).toEqual([false, false, false, true]);
 });
 
 test('a login that the ACLs of the backup would stop is refused before the first change', async () => {

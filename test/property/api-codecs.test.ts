@@ -107,6 +107,7 @@ const kinds: Kind[] = [
           topicId,
           records: bytes,
           plainRecords,
+          partitionCount: int32,
         }),
       ),
     }),

@@ -27,6 +27,8 @@ export interface ProduceItem {
   /** 16 bytes, or empty for "whatever topic has that name". */
   readonly topicId: Uint8Array;
   readonly records: Uint8Array;
+  /** That by which the client has routed the keys; 0 for no check. */
+  readonly partitionCount?: number;
 }
 
 /** The outcome for the batches of one partition. A number that does not apply is -1. */

@@ -2,11 +2,11 @@ import { producerCommand } from '../../access/wording.ts';
 import { checkRecordProtection } from '../../controller/topics/deletion-protection.ts';
 import { refuseNewProducer } from '../../log/derived/producers/producer-memory.ts';
 import { RemoteReadError } from '../../log/remote-logs.ts';
-import { liveTopic, metadataLevel } from '../../metadata/image.ts';
+import { liveTopic, type MetadataImage, metadataLevel, topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { GAP_CAUSES_LEVEL } from '../../model/features.ts';
 import { NO_LEADER_EPOCH, type ProducerId, type TopicId } from '../../model/ids.ts';
-import type { Refusal } from '../../model/refusal.ts';
+import { type Refusal, refuse } from '../../model/refusal.ts';
 import type { PartitionClaim } from '../../replication/partition-lookup.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import {
@@ -258,12 +258,26 @@ function produceAllowed(
 ): Promise<ProduceResult[]> {
   const id = options.transaction?.transactionalId;
   const ofId = id === undefined ? undefined : refusalOf(context, [onTransactionalId('Write', id)]);
+  const ofRights = byTopic<ProduceItem>(
+    ({ topic }) => ofId ?? refusalOf(context, [onTopic('Write', topic)]),
+  );
   return allowedItems(
     items,
-    byTopic(({ topic }) => ofId ?? refusalOf(context, [onTopic('Write', topic)])),
+    (item) => ofRights(item) ?? checkRouting(context.replicas.image, item),
     ({ error, detail }) => failedProduce(error, detail),
     (allowed) => context.produce.run(allowed, options, context.writePolicies(new Erasing(context))),
   );
+}
+
+/** Producers that disagree on the number of partitions would spread a key over two. */
+function checkRouting(
+  image: MetadataImage,
+  { topic, partitionCount }: ProduceItem,
+): Refusal | undefined {
+  const count = partitionCount && topicByName(image, topic)?.partitions.length;
+  if (!count || count === partitionCount) return undefined;
+  const detail = `the keys were routed by ${partitionCount} partitions, and this broker knows ${count}`;
+  return refuse('STALE_METADATA', detail);
 }
 
 function startFetch(context: Context, source: FetchSource, terms: FetchTerms): FetchOnce {

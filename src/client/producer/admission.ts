@@ -57,12 +57,13 @@ export class Admission {
     call: Call,
     topic: TopicQueues,
     partition: number,
-    record: NewRecord,
+    { record, isPinned }: { readonly record: NewRecord; readonly isPinned: boolean },
     isItsTurn: boolean,
   ): boolean {
     const { sinceMs } = call;
     const batch = this.#accumulator.appendWaiting(topic, record, partition, { sinceMs, isItsTurn });
     if (batch === undefined) return false;
+    if (isPinned) batch.pinLast();
     call.moveTo(this.lineOf(batch), batch.recordCount - 1);
     this.#sender.wake();
     return true;

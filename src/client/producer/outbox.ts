@@ -155,8 +155,13 @@ export class Outbox {
 
   /** Resolves when every record sent before is stored or has failed; nothing lingers meanwhile. */
   async flush(): Promise<void> {
-    this.#sender.wake();
-    await Promise.all([this.#parts.accumulator.flush(), this.#parts.calls.flush()]);
+    const { accumulator, calls } = this.#parts;
+    // Records that are taken back from their batches begin again as calls.
+    for (let withdrawn = -1; withdrawn !== accumulator.withdrawnCount; ) {
+      withdrawn = accumulator.withdrawnCount;
+      this.#sender.wake();
+      await Promise.all([accumulator.flush(), calls.flush()]);
+    }
   }
 
   /** The records from now on belong to the transaction of this epoch. The outbox must be empty. */

@@ -15,6 +15,8 @@ export interface PartitionLineDeps extends IdLineDeps {
 
 export interface PlainItem {
   record: NewRecord;
+  /** Its caller has named the partition. */
+  readonly isPinned: boolean;
   /** Only once the partition has had a call with an id. */
   place: KeyPlace | undefined;
 }
@@ -78,7 +80,7 @@ export class PartitionLine implements Applicant {
       const { item } = call;
       const hasMoved =
         bytes < this.#topic.batchBytes &&
-        admission.append(call, this.#topic, this.#partition, item.record, isItsTurn);
+        admission.append(call, this.#topic, this.#partition, item, isItsTurn);
       if (!hasMoved) break;
       this.#leaveOrder(item);
       bytes += ProducerBatch.boundOf(item.record);

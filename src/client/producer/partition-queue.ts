@@ -320,6 +320,29 @@ export class PartitionQueue {
     this.#pending = 'nothing';
   }
 
+  /** Whether this batch, or one with a later sequence, may be stored. */
+  mayHaveStoredFrom({ ordinal }: ProducerBatch): boolean {
+    return this.#sent.some((each) => each.mayBeStored && each.ordinal >= ordinal);
+  }
+
+  /**
+   * Takes out all batches, once none is in flight or may be stored.
+   *
+   * @param isAnew the topic was made again, so none is stored
+   */
+  withdraw(isAnew: boolean): ProducerBatch[] {
+    if (this.#inFlightCount > 0) return [];
+    if (!isAnew && this.#sent.some(({ mayBeStored }) => mayBeStored)) return [];
+    const [first] = this.#sent;
+    const batches = [...this.#sent.splice(0), ...this.#waiting.splice(0)];
+    // A transaction has one epoch, and its broker takes no batch after a gap.
+    if (first !== undefined && this.#isInTransaction) this.#nextSequence = first.baseSequence;
+    else if (first !== undefined) this.#renumber();
+    this.#allSettled = this.#lastError = undefined;
+    this.#retryAtMs = Number.NEGATIVE_INFINITY;
+    return batches;
+  }
+
   get #isInTransaction(): boolean {
     return this.#identity?.isTransactional === true;
   }

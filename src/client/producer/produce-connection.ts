@@ -25,6 +25,7 @@ export interface ProduceEntry {
   readonly queue: PartitionQueue;
   readonly batch: ProducerBatch;
   readonly topicId: Uint8Array;
+  readonly partitionCount: number;
 }
 
 export interface ProduceConnectionEvents {
@@ -107,10 +108,11 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
 
   send(entries: readonly ProduceEntry[]): void {
     const correlationId = ++this.#correlationId;
-    const partitions = entries.map(({ queue, batch, topicId }) => ({
+    const partitions = entries.map(({ queue, batch, topicId, partitionCount }) => ({
       topic: queue.topic,
       partition: queue.partition,
       topicId,
+      partitionCount,
       records: batch.lendBytes(queue.identity),
     }));
     for (const { records } of partitions) this.#credit.spend(records.length);

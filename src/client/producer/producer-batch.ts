@@ -20,6 +20,17 @@ export interface BatchOutcome {
   metadataOf(index: number): RecordMetadata;
 }
 
+interface BatchedRecord {
+  readonly record: NewRecord;
+  readonly isPinned: boolean;
+}
+
+/** Sends a record again. It stays in its partition only if `isPinned`. */
+export type TakeBack = (
+  record: NewRecord,
+  from: { readonly partition: number; readonly isPinned: boolean },
+) => Promise<RecordMetadata>;
+
 /** Settings that all batches of a producer share. */
 export interface ProducerBatchContext {
   readonly compression: Compression;
@@ -68,6 +79,8 @@ export class ProducerBatch {
     outcome.metadataOf(this.#promised[this.#resolvedCount++]!);
   /** The indexes of the records that have a promise of their own. */
   readonly #promised: number[] = [];
+  /** The indexes of the records whose callers have named the partition. */
+  readonly #pinned: number[] = [];
   #resolvedCount = 0;
   #maxTimestamp = -1;
   #keylessCount = 0;
@@ -125,6 +138,11 @@ export class ProducerBatch {
     return this.#keylessCount > 0 && this.#keylessCount < this.recordCount;
   }
 
+  /** Some of its records may be here because of their keys. */
+  get hasRoutedKeys(): boolean {
+    return Math.max(this.#keylessCount, this.#pinned.length) < this.recordCount;
+  }
+
   get hasMixedTimes(): boolean {
     return this.#timestamps.some((timestampMs) => timestampMs !== this.#maxTimestamp);
   }
@@ -148,6 +166,11 @@ export class ProducerBatch {
     if (record.timestampMs > this.#maxTimestamp) this.#maxTimestamp = record.timestampMs;
     if (record.key === null) this.#keylessCount++;
     this.#timestamps.push(record.timestampMs);
+  }
+
+  /** The caller of the record that was appended last has named the partition. */
+  pinLast(): void {
+    this.#pinned.push(this.#timestamps.length - 1);
   }
 
   /** A promise for the record that was appended last. */
@@ -248,6 +271,38 @@ export class ProducerBatch {
    */
   split(): [first: ProducerBatch, second: ProducerBatch] {
     assert(this.recordCount > 1, 'a batch of one record cannot be split');
+    const records = this.#records();
+    const middle = this.recordCount >>> 1;
+    const first = this.#half(records.slice(0, middle), 0);
+    const second = this.#half(records.slice(middle), middle);
+    this.#isSettled = true;
+    void Promise.allSettled([first.#settled.promise, second.#settled.promise]).then(
+      ([one, other]) =>
+        this.#settled.resolve({
+          metadataOf: (index) =>
+            index < middle
+              ? settledValue(one).metadataOf(index)
+              : settledValue(other).metadataOf(index - middle),
+        }),
+    );
+    this.#context.onSplit(this, [first, second]);
+    return [first, second];
+  }
+
+  /** Its records go another way, and keep their promises; this batch is done then. */
+  handBack(takeBack: TakeBack): void {
+    const { partition } = this.place;
+    const sent = this.#records().map(({ record, isPinned }) =>
+      takeBack(record, { partition, isPinned }),
+    );
+    this.#isSettled = true;
+    void Promise.allSettled(sent).then((results) =>
+      this.#settled.resolve({ metadataOf: (index) => settledValue(results[index]!) }),
+    );
+    this.#end();
+  }
+
+  #records(): BatchedRecord[] {
     // A copy, as an earlier attempt may not have left yet.
     const plain = this.#writer.toBytes().slice();
     sealBatch(plain, {
@@ -261,21 +316,12 @@ export class ProducerBatch {
       producer: undefined,
     });
     const cursor = new RecordCursor(new BatchView(plain, 0), { maxDecompressedBytes: 0 });
-    const middle = this.recordCount >>> 1;
-    const first = this.#take(cursor, 0, middle);
-    const second = this.#take(cursor, middle, this.recordCount);
-    this.#isSettled = true;
-    void Promise.allSettled([first.#settled.promise, second.#settled.promise]).then(
-      ([one, other]) =>
-        this.#settled.resolve({
-          metadataOf: (index) =>
-            index < middle
-              ? settledOutcome(one).metadataOf(index)
-              : settledOutcome(other).metadataOf(index - middle),
-        }),
-    );
-    this.#context.onSplit(this, [first, second]);
-    return [first, second];
+    const pinned = new Set(this.#pinned);
+    return this.#timestamps.map((timestampMs, index) => {
+      assert(cursor.advance(), 'a batch has as many records as were written');
+      const { key, value, headers } = cursor;
+      return { record: { key, value, headers, timestampMs }, isPinned: pinned.has(index) };
+    });
   }
 
   #end(): void {
@@ -283,12 +329,11 @@ export class ProducerBatch {
     this.#context.onSettled(this);
   }
 
-  #take(cursor: RecordCursor, start: number, end: number): ProducerBatch {
+  #half(records: readonly BatchedRecord[], start: number): ProducerBatch {
     const half = new ProducerBatch(this.place, this.#writer.length >>> 1, this.#context);
-    for (let i = start; i < end; i++) {
-      assert(cursor.advance(), 'a batch has as many records as were written');
-      const { key, value, headers } = cursor;
-      half.append({ key, value, headers, timestampMs: this.#timestamps[i]! });
+    for (const { record, isPinned } of records) {
+      half.append(record);
+      if (isPinned) half.pinLast();
     }
     half.seal();
     half.mayBeStored = this.mayBeStored;
@@ -300,7 +345,7 @@ export class ProducerBatch {
   }
 }
 
-function settledOutcome(result: PromiseSettledResult<BatchOutcome>): BatchOutcome {
+function settledValue<Value>(result: PromiseSettledResult<Value>): Value {
   if (result.status === 'rejected') throw result.reason;
   return result.value;
 }

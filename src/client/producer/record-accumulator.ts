@@ -6,7 +6,7 @@ import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { BatchMemory } from './batch-memory.ts';
 import { PartitionQueue, type PartitionQueueSettings } from './partition-queue.ts';
 import { StickyPartitioner } from './partitioner.ts';
-import { ProducerBatch, type ProducerBatchContext } from './producer-batch.ts';
+import { ProducerBatch, type ProducerBatchContext, type TakeBack } from './producer-batch.ts';
 
 export interface RecordAccumulatorSettings extends PartitionQueueSettings {
   readonly compression: Compression;
@@ -23,6 +23,10 @@ export interface TopicQueues {
   readonly name: string;
   /** Replaced when newer metadata arrives. */
   metadata: TopicMetadata;
+  /** That by which the records in its batches were routed. */
+  routedBy: TopicMetadata;
+  /** Set while `routedBy` has an outdated number of partitions. It takes the records back. */
+  takeBack: TakeBack | undefined;
   readonly queues: PartitionQueue[];
   /** How many batches of each partition are not settled. */
   readonly unsettled: number[];
@@ -38,6 +42,10 @@ const LEAST_BATCH_BYTES = 1024;
 /** Beyond `bufferBytes`, for the partitions that are not what has filled the buffer. */
 const RESERVE_SHARE = 1 / 4;
 
+/** The topic was made again, so it has none of the batches that were sent before. */
+const isAnew = ({ metadata, routedBy }: TopicQueues): boolean =>
+  metadata.topicId !== routedBy.topicId;
+
 /** All records of a producer that are not settled, by partition, and the memory they take. */
 export class RecordAccumulator {
   readonly #settings: RecordAccumulatorSettings;
@@ -52,6 +60,8 @@ export class RecordAccumulator {
   readonly active: Set<PartitionQueue> = new Set();
   /** Set when a batch has become full. The sender clears it. */
   hasNewFullBatch = false;
+  /** How many batches were taken back. */
+  withdrawnCount = 0;
   #spaceFreed: PromiseWithResolvers<void> | undefined;
   #usedBytes = 0;
   #serial = 0;
@@ -101,6 +111,8 @@ export class RecordAccumulator {
     const topic: TopicQueues = {
       name: metadata.name,
       metadata,
+      routedBy: metadata,
+      takeBack: undefined,
       queues: [],
       unsettled: [],
       partitioner: new StickyPartitioner(this.#random),
@@ -189,6 +201,26 @@ export class RecordAccumulator {
     queue.take(batch, this.#clock.monotonicMs());
     this.active.delete(queue);
     this.active.add(queue);
+  }
+
+  /**
+   * The number of partitions that the leader has to find, so that all producers agree on the
+   * partition of a key. 0 if the batch has to be stored where it is.
+   */
+  countToCheck(queue: PartitionQueue, batch: ProducerBatch): number {
+    const topic = this.#topics.get(queue.topic)!;
+    const isFree = batch.hasRoutedKeys && (isAnew(topic) || !queue.mayHaveStoredFrom(batch));
+    return isFree ? topic.routedBy.partitions.length : 0;
+  }
+
+  /** Hands back the records that were routed by an outdated number of partitions. */
+  withdrawStale(queue: PartitionQueue): void {
+    const topic = this.#topics.get(queue.topic)!;
+    if (topic.takeBack === undefined) return;
+    for (const batch of queue.withdraw(isAnew(topic))) {
+      this.withdrawnCount++;
+      batch.handBack(topic.takeBack);
+    }
   }
 
   /** Resolves when every record that is here now is settled; until then nothing lingers. */

@@ -155,6 +155,7 @@ export class Sender {
       if (queue.expiresAtMs <= nowMs && this.#connections.get(this.#leaderOf(queue))?.isThrottled)
         queue.blame(overQuota());
       wakeMs = Math.min(wakeMs, queue.expire(nowMs), accumulator.closeIfOld(queue, nowMs));
+      accumulator.withdrawStale(queue);
       if (queue.isEmpty) {
         active.delete(queue);
         continue;
@@ -280,7 +281,8 @@ export class Sender {
         if (!connection.canSend(entries.length + 1, total)) continue;
         accumulator.take(queue, batch);
         const topicId = metadata.topic(queue.topic)!.topicIdBytes;
-        entries.push({ queue, batch, topicId });
+        const partitionCount = accumulator.countToCheck(queue, batch);
+        entries.push({ queue, batch, topicId, partitionCount });
         bytes += batch.sizeInBytes;
         if (entries.length === MAX_ENTRIES) break;
       }

@@ -6,7 +6,7 @@ import { UNKNOWN_TOPIC_MAX_WAIT_MS } from '../retry.ts';
 import type { DeduplicatedRecord } from './deduplicated-record.ts';
 import { PartitionLine, type PartitionLineDeps, type PlainItem } from './partition-line.ts';
 import { noPartition, type PartitionChoice } from './partitioner.ts';
-import type { ProducerBatch } from './producer-batch.ts';
+import type { ProducerBatch, TakeBack } from './producer-batch.ts';
 import type { RecordAccumulator, TopicQueues } from './record-accumulator.ts';
 import type { RecordCopies } from './record-copies.ts';
 import type { ScheduleSender } from './schedule-sender.ts';
@@ -36,10 +36,15 @@ export type Write =
   | { readonly kind: 'with id'; readonly record: DeduplicatedRecord }
   | { readonly kind: 'schedule'; readonly entry: ScheduleEntry };
 
-export const plainWrite = (record: NewRecord, partition: number): Write => ({
+export const plainWrite = (
+  record: NewRecord,
+  partition: number,
+  isPinned: boolean = partition >= 0,
+): Write => ({
   kind: 'plain',
   record,
   partition,
+  isPinned,
   place: undefined,
 });
 
@@ -47,8 +52,10 @@ export const plainWrite = (record: NewRecord, partition: number): Write => ({
  * Where the calls for one topic wait for their serializers and for its metadata. They leave in
  * their order, each for the line of its partition.
  *
- * The metadata is fetched at the first call. After that, partitions are picked from the cache
- * (`ClusterMetadata.keepFresh`), as in Kafka's producer.
+ * The metadata is fetched at the first call. After that, partitions are picked from the cache, and
+ * a leader refuses keys that were routed by an outdated number of partitions. When that number
+ * changes, new calls wait until all earlier records are settled or taken back from their batches.
+ * Those are routed again first, so each key keeps its order.
  */
 export class TopicLine {
   /** Set by each call. The producer clears it, to find the topics that are idle. */
@@ -57,14 +64,13 @@ export class TopicLine {
   readonly #deps: TopicLineDeps;
   /** A call has no item while its serializer runs. */
   readonly #arriving = this.#newLine<Write | undefined>();
+  readonly #takenBack = this.#newLine<Write>();
   /** The calls that name a partition which the topic does not have yet. */
   readonly #missing = new Map<number, Line<PlainWrite>>();
   readonly #partitions = new Map<number, PartitionLine>();
   /** The lines for which metadata is being loaded. */
   readonly #searching = new Set<object>();
   #topic: TopicQueues | undefined;
-  /** The number of partitions has changed, so a key's new calls would overtake its earlier ones. */
-  #awaitsIds = false;
   #isAdvanceDue = false;
 
   constructor(name: string, deps: TopicLineDeps) {
@@ -94,13 +100,14 @@ export class TopicLine {
   ): ProducerBatch | Promise<Result> {
     this.wasUsed = true;
     const topic = this.#topic;
-    if (topic === undefined || !this.#isEmpty || wanted >= topic.metadata.partitions.length)
+    const isOpen = topic !== undefined && topic.takeBack === undefined && this.#isEmpty;
+    if (!isOpen || wanted >= topic.metadata.partitions.length)
       return this.add(plainWrite(record, wanted), signal);
     const partition = wanted >= 0 ? wanted : this.#choose(topic, record);
-    return (
-      this.#deps.admission.appendNow(topic, record, partition) ??
-      this.add(plainWrite(record, partition), signal)
-    );
+    const batch = this.#deps.admission.appendNow(topic, record, partition);
+    if (batch === undefined) return this.add(plainWrite(record, partition, wanted >= 0), signal);
+    if (wanted >= 0) batch.pinLast();
+    return batch;
   }
 
   add<Result>(write: Write | Promise<Write>, signal: AbortSignal | undefined): Promise<Result> {
@@ -128,7 +135,11 @@ export class TopicLine {
   }
 
   get #isEmpty(): boolean {
-    return this.#arriving.size + this.#partitions.size + this.#missing.size === 0;
+    return this.#unrouted + this.#partitions.size + this.#missing.size === 0;
+  }
+
+  get #unrouted(): number {
+    return this.#arriving.size + this.#takenBack.size;
   }
 
   #awaitSerializer(call: Call<Write | undefined>, write: Promise<Write>): void {
@@ -143,10 +154,11 @@ export class TopicLine {
   }
 
   #learn(known: TopicMetadata): void {
-    const before = this.#topic?.metadata.partitions.length;
     const topic = this.#deps.accumulator.addTopic(known);
     this.#topic = topic;
-    this.#awaitsIds ||= before !== known.partitions.length;
+    if (topic.takeBack || topic.routedBy.partitions.length !== known.partitions.length)
+      topic.takeBack = this.#takeBack;
+    else topic.routedBy = known;
     for (const [partition, line] of this.#missing) {
       if (partition >= known.partitions.length) continue;
       this.#missing.delete(partition);
@@ -159,11 +171,37 @@ export class TopicLine {
     const topic = this.#topic;
     if (topic === undefined) {
       void this.#search(this.#arriving, undefined);
+      void this.#search(this.#takenBack, undefined);
       return;
     }
-    this.#awaitsIds &&= this.#partitions.values().some(({ hasIds }) => hasIds);
-    if (this.#awaitsIds) return;
-    for (let call = this.#arriving.first; call?.item !== undefined; call = this.#arriving.first) {
+    if (topic.takeBack !== undefined && !this.#takeNewRouting(topic)) return;
+    this.#routeAll(topic, this.#takenBack);
+    this.#routeAll(topic, this.#arriving);
+  }
+
+  /** False while records of the old routing are on their way. */
+  #takeNewRouting(topic: TopicQueues): boolean {
+    const hasBatches = topic.unsettled.some((count) => count > 0);
+    if (hasBatches) void this.#deps.accumulator.whenSpaceFreed().then(() => this.#advanceSoon());
+    if (hasBatches || this.#partitions.size > 0) return false;
+    topic.routedBy = topic.metadata;
+    topic.takeBack = undefined;
+    return true;
+  }
+
+  readonly #takeBack: TakeBack = (record, { partition, isPinned }) => {
+    // Later records with ids wait for this one, and cannot follow it.
+    if (this.#partitions.get(partition)?.hasIds) return Promise.reject(repartitioned(this.#name));
+    const call = this.#deps.calls.add(
+      this.#takenBack,
+      plainWrite(record, isPinned ? partition : -1),
+    );
+    this.#advanceSoon();
+    return call.promise(undefined);
+  };
+
+  #routeAll<Item extends Write | undefined>(topic: TopicQueues, line: Line<Item>): void {
+    for (let call = line.first; call?.item !== undefined; call = line.first) {
       try {
         this.#route(topic, call, call.item);
       } catch (error) {
@@ -173,7 +211,7 @@ export class TopicLine {
   }
 
   #advanceSoon(): void {
-    if (this.#isAdvanceDue || this.#arriving.size === 0) return;
+    if (this.#isAdvanceDue || this.#unrouted === 0) return;
     this.#isAdvanceDue = true;
     void Promise.resolve().then(() => {
       this.#isAdvanceDue = false;
@@ -207,7 +245,7 @@ export class TopicLine {
     if (known !== undefined) return known;
     const line: PartitionLine = new PartitionLine(topic, partition, this.#deps, () => {
       if (this.#partitions.get(partition) === line) this.#partitions.delete(partition);
-      if (this.#awaitsIds) this.#advanceSoon();
+      if (topic.takeBack !== undefined) this.#advanceSoon();
     });
     this.#partitions.set(partition, line);
     return line;
@@ -272,6 +310,13 @@ export class TopicLine {
     return new VarveError('DELIVERY_TIMEOUT', message, { cause, retriable: true });
   }
 }
+
+const repartitioned = (topic: string): VarveError =>
+  new VarveError(
+    'STALE_METADATA',
+    `topic ${topic} has got another number of partitions; the record was not stored, so send it again`,
+    { retriable: true },
+  );
 
 /** Fails the calls that were made up to a time. Later ones get as long to wait. */
 function failUpTo<Item>(line: Line<Item>, madeMs: number, error: unknown): void {

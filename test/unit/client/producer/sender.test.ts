@@ -255,8 +255,8 @@ test('a topic made anew with fewer partitions fails what is for the others, in s
   lost.catch(() => {});
   expect((await world.run(send(1))).offset).toBe(0);
   const error = await world.failure(lost);
-  expect(error.code).toBe('UNKNOWN_TOPIC_OR_PARTITION');
-  expect(error.message).toContain('orders-2 does not exist: topic orders has partitions 0 to 1');
+  expect(error.code).toBe('INVALID_ARGUMENT');
+  expect(error.message).toContain('topic orders has partitions 0 to 1, not 2');
   expect(world.elapsedMs()).toBeLessThan(6000);
 });
 

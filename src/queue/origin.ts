@@ -1,5 +1,6 @@
-import { isEventStore, type MetadataImage, type TopicImage } from '../metadata/image.ts';
+import { isEventStore, isTable, type MetadataImage, type TopicImage } from '../metadata/image.ts';
 import type { TopicId } from '../model/ids.ts';
+import { snapshotTableOf } from '../model/snapshot-table.ts';
 import { DeadLetterHeader } from '../records/dead-letter-headers.ts';
 
 /** Where a producer has put the record of which a dead letter is a copy, or a copy of a copy. */
@@ -68,8 +69,17 @@ export interface Source {
 }
 
 /**
- * The event stores whose erasures reach a copy: its own, and those restored from it in its name.
+ * Whether the topic's records take copies of older ones out of the dead letters: the markers of an
+ * event store, and all records of a table, where only the newest value counts.
  */
+export const erasesCopies = (topic: TopicImage): boolean =>
+  isEventStore(topic) || (isTable(topic) && !isOfSnapshots(topic));
+
+/** Such a table is purged with its store, so it must not have to wait by itself. */
+const isOfSnapshots = ({ name, deletion }: TopicImage): boolean =>
+  (deletion?.name ?? name).endsWith(snapshotTableOf(''));
+
+/** The stores whose erasures reach a copy: its own, and those restored from it in its name. */
 export function sourcesOf(image: MetadataImage, origin: Origin): Source[] {
   const { topic, topicId, partition, offset } = origin;
   const named = (storesByName(image).get(topic) ?? []).filter(
@@ -91,11 +101,11 @@ export function sourcesOf(image: MetadataImage, origin: Origin): Source[] {
 
 const indexes = new WeakMap<MetadataImage['topics'], Map<string, TopicImage[]>>();
 
-/** The event stores, deleted ones too, under each name that they have had. */
+/** The event stores and tables, deleted ones too, under each name that they have had. */
 export function storesByName({ topics }: MetadataImage): ReadonlyMap<string, TopicImage[]> {
   if (!indexes.has(topics)) {
     const index = new Map<string, TopicImage[]>();
-    for (const store of [...topics.values()].filter(isEventStore))
+    for (const store of [...topics.values()].filter(erasesCopies))
       for (const name of [store.name, ...(store.formerNames ?? [])])
         index.set(name, [...(index.get(name) ?? []), store]);
     indexes.set(topics, index);

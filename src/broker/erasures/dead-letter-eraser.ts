@@ -1,14 +1,10 @@
 import type { Log } from '../../log/log.ts';
-import {
-  isEventStore,
-  type MetadataImage,
-  type TopicImage,
-  topicState,
-} from '../../metadata/image.ts';
+import { type MetadataImage, type TopicImage, topicState } from '../../metadata/image.ts';
 import { isOnline } from '../../metadata/partition-health.ts';
 import { hasDeadLetters, queueOfRedriveTopic } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
+import { erasesCopies } from '../../queue/origin.ts';
 import type { CheckErasedRequest } from '../../rpc/generated/varve/internal/v1/erasure.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
 import { ErasedDeadLetters } from './erased-dead-letters.ts';
@@ -31,7 +27,7 @@ export interface DeadLetterEraserDeps extends ErasureScheduleDeps {
 }
 
 /**
- * Removes erased events from this broker's replicas of dead letters and redriven jobs. A pass reads
+ * Removes erased events, and the old values of tables, from this broker's replicas of dead letters and redriven jobs. A pass reads
  * a whole log, and asks the stores about its records. So nothing is stored about the work that is
  * due, and a broker that was down catches up with its first pass.
  */
@@ -112,7 +108,7 @@ export class DeadLetterEraser implements TopicListener {
   }
 
   #hasten(topic: TopicImage): void {
-    if (isEventStore(topic) || hasDeadLetters(topic)) this.#schedule.hasten();
+    if (erasesCopies(topic) || hasDeadLetters(topic)) this.#schedule.hasten();
   }
 
   #logs(): Log[] {
@@ -147,7 +143,7 @@ export class DeadLetterEraser implements TopicListener {
 
   /** The markers go with their store. The reason names no topic, as it may be another team's. */
   async purgeBlocker(store: TopicImage): Promise<string | undefined> {
-    if (!isEventStore(store)) return undefined;
+    if (!erasesCopies(store)) return undefined;
     const { replicas, erasures } = this.#deps;
     const { image } = replicas;
     const { topics } = image;

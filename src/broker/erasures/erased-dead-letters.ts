@@ -67,7 +67,7 @@ export class ErasedDeadLetters {
         count++;
         const origin = originAt(cursor);
         if (key !== null && origin !== undefined)
-          copies.push({ offset, key: new Uint8Array(key), origin });
+          copies.push({ offset, key: new Uint8Array(key), origin, isTombstone: !cursor.hasValue });
       }
       await this.#askStores(copies);
       await this.#askReplicas(copies);

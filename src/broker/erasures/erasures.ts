@@ -33,6 +33,7 @@ export interface KeyedRecord {
 /** A dead letter, or a redriven one. */
 export interface Copy extends KeyedRecord {
   readonly origin: Origin;
+  readonly isTombstone?: boolean;
 }
 
 export interface ErasuresDeps extends PeerDeps {
@@ -104,12 +105,14 @@ export class Erasures {
           partition,
           keys: some.map(({ copy }) => copy.key),
         };
-        const { offsets, leaderEpochs } = await this.peers
+        const { offsets, leaderEpochs, tombstonesFrom } = await this.peers
           .atLeader(store, partition)
           .findMarkers(request);
         for (const [at, { copy, source }] of some.entries()) {
           const { offset, leaderEpoch = Number.POSITIVE_INFINITY } = source;
-          if (offset < offsets[at]! || leaderEpoch < leaderEpochs[at]!) erased.push(copy.offset);
+          const isKeyGone = offsets[at]! < 0 && !copy.isTombstone && offset + 1 < tombstonesFrom;
+          if (isKeyGone || offset < offsets[at]! || leaderEpoch < leaderEpochs[at]!)
+            erased.push(copy.offset);
         }
       }
     }
@@ -127,10 +130,15 @@ export class Erasures {
     const leaderEpochs = offsets.map((at) =>
       at < 0 ? -1 : partition.log.leaderEpochs.epochAt(at as Offset),
     );
-    return { offsets, leaderEpochs };
+    const { config, tombstonesFrom } = partition.log;
+    return {
+      offsets,
+      leaderEpochs,
+      tombstonesFrom: config.keyIndex === 'table' ? tombstonesFrom : 0,
+    };
   }
 
-  /** For each key, the offset of its newest committed marker, or -1. */
+  /** For each key, the offset of its newest committed marker, or -1. In a table, any record counts. */
   async markersIn(partition: Partition, keys: readonly Uint8Array[]): Promise<number[]> {
     // Its high watermark may still be below a marker that the last leader has acknowledged.
     if (!partition.knowsSafeRecords) {
@@ -138,10 +146,12 @@ export class Erasures {
       throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, detail);
     }
     const range = { from: 0, to: pointerTo(partition.highWatermark), isBackwards: true, limit: 1 };
+    const isTable = partition.log.config.keyIndex === 'table';
     const offsets: number[] = [];
     for (const key of keys) {
       const tables = partition.log.keyIndex?.current;
-      const found = await tables?.find(tables.hashOfMarker(tables.hashOfKey(key)), range);
+      const hash = tables?.hashOfKey(key);
+      const found = await tables?.find(isTable ? hash! : tables.hashOfMarker(hash!), range);
       if (found === undefined) {
         const detail = `the key index of ${partitionName(partition.topicPartition)} is being loaded`;
         throw new ApiError(Errors.KEY_INDEX_LOADING, detail);

@@ -4,7 +4,7 @@ import type { Job } from '../../queue/job-chunks.ts';
 import type { Origin } from '../../queue/origin.ts';
 import type { PartitionJobs } from '../../queue/partition-jobs.ts';
 import type { Partition } from '../../replication/partition.ts';
-import type { Copy, KeyedRecord } from '../erasures/erasures.ts';
+import type { Copy } from '../erasures/erasures.ts';
 import type { CopyGate } from './copy-gate.ts';
 import type { Offer } from './job-records.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
@@ -32,7 +32,7 @@ export interface ErasureCheck {
 /** For records that cannot be erased. */
 export const UNCHECKED: ErasureCheck = { erased: new Set(), recalls: 0, beganMs: 0 };
 
-type Candidate = KeyedRecord & { readonly origin: Origin | undefined };
+type Candidate = Omit<Copy, 'origin'> & { readonly origin: Origin | undefined };
 
 /**
  * Sees to it that no worker gets an event after the marker that erases it. Each read of a store or
@@ -94,15 +94,16 @@ export class ErasureGate {
     for (const cursor of mayBeErased ? walk.records(from) : []) {
       const { offset, key } = cursor;
       if (key === null || tables?.mayHaveMarker(key) === false) continue;
-      candidates.push({ offset, key, origin: this.#isStore ? undefined : originAt(cursor) });
+      const origin = this.#isStore ? undefined : originAt(cursor);
+      candidates.push({ offset, key, origin, isTombstone: !cursor.hasValue });
     }
     return await this.#check(candidates);
   }
 
   checkOffers(offers: readonly Offer[]): Promise<ErasureCheck> {
     return this.#check(
-      (this.applies ? offers : []).flatMap(({ job: { offset }, record: { key }, origin }) =>
-        key === undefined ? [] : { offset, key, origin },
+      (this.applies ? offers : []).flatMap(({ job: { offset }, record: { key, value }, origin }) =>
+        key === undefined ? [] : { offset, key, origin, isTombstone: value === undefined },
       ),
     );
   }

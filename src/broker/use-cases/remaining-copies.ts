@@ -1,8 +1,9 @@
-import { isTable, wasDeletedWith } from '../../controller/topics/snapshot-tables.ts';
+import { wasDeletedWith } from '../../controller/topics/snapshot-tables.ts';
 import {
   type DeletedTopicImage,
   deletedTopics,
   isEventStore,
+  isTable,
   type MetadataImage,
   type TopicImage,
   topicByName,

@@ -1,6 +1,7 @@
 import {
   type DeletedTopicImage,
   isEventStore,
+  isTable,
   type MetadataImage,
   type TopicImage,
   topicByName,
@@ -9,8 +10,6 @@ import type { SnapshotTableRecord } from '../../metadata/snapshot-tables.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
 
 // A table belongs to a store by its name and by the kinds of both, as it does for an erasure.
-
-export const isTable = ({ configs }: TopicImage): boolean => configs.get('key.index') === 'table';
 
 /** The table of snapshots of a store that is in use. */
 export function tableOfStore(image: MetadataImage, store: TopicImage): TopicImage | undefined {

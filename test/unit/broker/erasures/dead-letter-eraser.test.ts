@@ -338,3 +338,59 @@ test('a broker that may have agreed to a purge before its restart holds a redriv
   await world.pass(60_000);
   expect(await run(admin.redrive('q'))).toBe(2);
 });
+
+/** The queue `q` reads the table `users`, and has dead letters of the keys `a` and `b`. */
+async function withDeadValues() {
+  const world = await erasureWorld();
+  const { run, admin, client } = world;
+  await run(admin.createTable('users'));
+  await run(admin.alterQueue('q', { addTopics: ['users'] }));
+  const table = client.table('users', { value: 'json' });
+  await run(table.put('a', 'SECRET'));
+  await run(table.put('b', 'newest'));
+  await world.rejectAll();
+  return { ...world, table };
+}
+
+test.each([
+  ['deleted', (table) => table.delete('a'), 'null#1'],
+  ['replaced', (table) => table.put('a', 'later'), 'later#1'],
+])(
+  'a value of a table that was %s is not redriven, and leaves the files',
+  async (_, change, job) => {
+    const world = await withDeadValues();
+    await world.run(change(world.table));
+    await world.run(world.admin.redrive('q'));
+    const { seen } = world.work();
+    await world.pass(1_000);
+    expect(seen.sort()).toEqual([job, 'newest#1'].sort());
+    await world.passDeadline();
+    expect(await world.secretFiles()).toEqual([]);
+  },
+);
+
+test('once a tombstone is gone, its dead letter stays, and that of the value does not', async () => {
+  const world = await withDeadValues();
+  const { run, admin, table, client } = world;
+  await run(table.delete('a'));
+  const queue = client.queue('q');
+  void queue.run((job) => job.reject('no'));
+  await world.pass(1_000);
+  await run(queue.close());
+  for (let day = 0; day < 4; day++) {
+    await run(table.put('b', 'newest'));
+    await world.rejectAll();
+    await world.passDeadline();
+  }
+  const [first] = await run(admin.listOffsets([{ topic: 'users', partition: 0, at: 'earliest' }]));
+  expect(first.tombstonesFrom).toBeGreaterThan(0);
+  const { letters } = await run(admin.listDeadLetters('q'));
+  expect(letters.map(({ value }) => value && `${value}`)).toEqual([null, '"newest"']);
+});
+
+test('the purge of a table waits until its deleted values have left the dead letters', async () => {
+  const world = await withDeadValues();
+  await world.run(world.table.delete('a'));
+  await world.run(world.admin.deleteTopic('users', { purge: true, force: true }));
+  expect(await world.letters()).toEqual(['newest']);
+});

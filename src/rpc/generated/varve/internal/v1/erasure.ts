@@ -12,6 +12,7 @@ export interface FindMarkersRequest {
 export interface FindMarkersResponse {
   readonly offsets: readonly number[];
   readonly leaderEpochs: readonly number[];
+  readonly tombstonesFrom: number;
 }
 
 export interface FindRemovedRequest {

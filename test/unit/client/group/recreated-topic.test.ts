@@ -138,3 +138,34 @@ test('the lag is known while a handler still works on the old topic', async () =
   await pass(500);
   expect(await run(member.lag())).toHaveLength(1);
 });
+
+/** A stopped group, whose topic was purged and made again with two records. */
+async function stoppedAndPurged(from: string) {
+  const world = await groupWorld(1, { settings: { 'offsets.retention.check.interval.ms': '1s' } });
+  const { cluster, admin, join, pass, run } = world;
+  await cluster.fill('t', 0, 1);
+  const member = join({ ...text, from });
+  valuesOf(member);
+  await pass(1_000);
+  await run(member.close());
+  await run(admin.deleteTopic('t'));
+  await run(admin.createTopic({ name: 't', partitionCount: 1, replicationFactor: 1 }));
+  await cluster.fill('t', 0, 2);
+  await run(admin.purgeTopic('t'));
+  await pass(3_000);
+  return world;
+}
+
+test('a stopped group from latest reads all of the new topic after the old one is purged', async () => {
+  const { join, pass } = await stoppedAndPurged('latest');
+  const values = valuesOf(join({ ...text, from: 'latest' }));
+  await pass(2_000);
+  expect(values).toHaveLength(2);
+});
+
+test('a stopped group fails if retention has passed it in the new topic', async () => {
+  const { admin, join, pass, run, failure } = await stoppedAndPurged('earliest');
+  await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': '1000' } }], { force: true }));
+  await pass(400_000);
+  expect((await failure(join(text).run(() => {}))).code).toBe('OFFSET_OUT_OF_RANGE');
+});

@@ -125,7 +125,9 @@ export class HeldPartition extends PartitionReader {
    * the group needs, and has not fetched.
    */
   missesTombstones(tombstonesFrom: number, compactedTo: number): boolean {
-    if (this.tombstonesSeenTo === undefined || this.fetchOffset === 0)
+    // Records behind an unfinished first one may be finished.
+    const hasNothing = this.fetchOffset === 0 && this.#reached === 0;
+    if (this.tombstonesSeenTo === undefined || hasNothing)
       this.tombstonesSeenTo = Math.max(tombstonesFrom, compactedTo);
     return tombstonesFrom > Math.max(this.tombstonesSeenTo, this.fetchOffset);
   }

@@ -162,3 +162,18 @@ test('a table keeps a tombstone for a queue, but no old value', async () => {
   await dropTombstones();
   await run(Promise.all([queue.close(), running]));
 });
+
+test('a group that is stuck at its first record has missed the deletions of later ones', async () => {
+  const { put, remove, join, pass, run, dropTombstones, sync } = await copiedTable();
+  for (const key of ['bad', 'ann']) await put(key);
+  const member = join();
+  const gate = Promise.withResolvers();
+  member.run(({ key }) => (key === 'bad' ? gate.promise : undefined)).catch(() => {});
+  await pass(5_000);
+  gate.reject(new Error('bug'));
+  await pass(100);
+  await run(member.close());
+  await remove('ann');
+  await dropTombstones();
+  await expect(sync()).rejects.toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' });
+});

@@ -75,6 +75,7 @@ export const WARNING_PHRASES = [
   'the projection goes on from the stored checkpoint',
   'the projection cannot write',
   'the rows are from a topic that this instance does not read',
+  'the group of the projection was deleted',
   'the store cannot begin a transaction',
   'a standby cannot load the checkpoint',
   'the database still has no checkpoint',

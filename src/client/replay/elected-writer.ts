@@ -44,6 +44,8 @@ export class ElectedWriter {
   /** When this instance found the database down, or last made way for that. */
   #outageSinceMs: number | undefined;
   #hasResigned = false;
+  /** The group was seen with offsets. Nobody can delete it while it has members. */
+  #hasOffsets = false;
   /**
    * How long the last write took, also one that failed. The next may take twice as long: a successor
    * can end a slow write, and no instance would ever finish it.
@@ -66,7 +68,7 @@ export class ElectedWriter {
     this.#retries = new WriteRetries(sessionTimeoutMs);
     this.#ended = AbortSignal.any([deps.stopped, this.#end.signal, signal ?? []].flat());
     this.#progress = new StoredProgress(
-      this.#store,
+      { load: () => this.#loadInUse() },
       { version, sessionTimeoutMs },
       this.#ended,
       deps,
@@ -173,7 +175,7 @@ export class ElectedWriter {
       await orAbort(election.confirm(), term);
       if (term.aborted) return;
       if (await this.#standBack(election, stored, term)) return;
-      await this.#follow(stored, term);
+      await this.#follow(stored, await orAbort(this.#wasRetired(stored), term), term);
     } catch (error) {
       // The two reasons differ if the term was lost before the projection ended.
       if ([term, this.#ended].some(({ aborted, reason }) => aborted && error === reason)) return;
@@ -248,7 +250,33 @@ export class ElectedWriter {
     return isRead && checkpoint.version === this.#options.version;
   }
 
-  async #follow(loaded: Stored, term: AbortSignal): Promise<void> {
+  /**
+   * Whoever has deleted the group may have dropped the tables, and left the checkpoint. One that
+   * was copied from another name, or stored by 0.5.0, does not prove that there was a group.
+   */
+  async #wasRetired({ checkpoint }: Stored): Promise<boolean> {
+    if (this.#hasOffsets || Object(checkpoint).group !== this.#group) return false;
+    if (!this.#canResume(checkpoint!)) return false;
+    const group = await this.#deps.admin
+      .describeGroup(this.#group, { signal: this.#ended })
+      .catch((error: unknown) => {
+        if (!VarveError.is(error) || error.code !== 'GROUP_ID_NOT_FOUND') throw error;
+      });
+    this.#hasOffsets ||=
+      group?.hasHiddenOffsets ?? group?.partitions.some(({ offset }) => offset >= 0) ?? false;
+    return !this.#hasOffsets;
+  }
+
+  /** For a standby, a retired projection has no checkpoint until its rebuild has begun. */
+  async #loadInUse(): Promise<Stored> {
+    const hadOffsets = this.#hasOffsets;
+    const stored = await this.#store.load();
+    if (await this.#wasRetired(stored)) return { ...stored, checkpoint: undefined };
+    // The rebuild may have begun after that load.
+    return this.#hasOffsets === hadOffsets ? stored : await this.#store.load();
+  }
+
+  async #follow(loaded: Stored, wasRetired: boolean, term: AbortSignal): Promise<void> {
     let stored = loaded;
     // Rows without a checkpoint would count twice.
     let mustClear = stored.checkpoint === undefined || !this.#canResume(stored.checkpoint);
@@ -259,13 +287,20 @@ export class ElectedWriter {
         'the rows are from a topic that this instance does not read, so it rebuilds them',
       );
     }
+    if (wasRetired) {
+      this.#deps.logger.warn(
+        {},
+        'the group of the projection was deleted, so it rebuilds its rows',
+      );
+      mustClear = true;
+    }
     const write = async (batch: Batch, replay: AnyReplay): Promise<void> => {
       // The old rows stay until the log has given records in their place, or has none.
       if (mustClear && batch.records.length === 0 && !replay.isLive) return;
       // Standbys trust the stored checkpoint, so it never passes a tombstone that was missed.
       const isWhole = await orAbort(replay.confirmTombstones(), term).catch(() => false);
       if (!isWhole || term.aborted) return;
-      const checkpoint = withVersion(replay.checkpoint(), this.#options);
+      const checkpoint = { ...withVersion(replay.checkpoint(), this.#options), group: this.#group };
       if (batch.records.length === 0 && !mustClear && JSON.stringify(checkpoint) === stored.text)
         return;
       stored = await this.#commit(stored, checkpoint, mustClear, batch);
@@ -275,7 +310,9 @@ export class ElectedWriter {
       this.#reached(stored.checkpoint);
     };
     this.#term = term;
-    this.#reached(mustClear ? undefined : stored.checkpoint);
+    // Offsets in the group would make the next instance trust the old checkpoint.
+    if (wasRetired) this.#progress.committed(undefined);
+    else this.#reached(mustClear ? undefined : stored.checkpoint);
     if (!this.#isStoreChecked) await this.#attempt(() => this.#store.check(stored));
     this.#isStoreChecked = true;
     while (!term.aborted) {

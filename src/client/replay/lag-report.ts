@@ -13,7 +13,7 @@ const REPEAT_INTERVALS = 30;
 
 /**
  * Mirrors a named projection's checkpoint in its group's offsets, so that the cluster shows its lag,
- * also when no instance runs. Nothing reads them back.
+ * also when no instance runs. Only their absence counts: it shows that the group was deleted.
  */
 export class LagReport {
   readonly #timers: Timers;

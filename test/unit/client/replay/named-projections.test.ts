@@ -587,3 +587,24 @@ test('a rebuild keeps the rows and fails if records go right after its check', a
   await pass(5_000);
   expect([await run(caughtUp), db.rows]).toEqual(['OFFSET_OUT_OF_RANGE', [0, 1]]);
 });
+
+test('a projection that was retired rebuilds its rows when it runs again', async () => {
+  const { db, client, start, append, run, warnings } = await instancesWorld();
+  await append();
+  const first = await start();
+  await run(first.projection.caughtUp);
+  await run(first.projection.close());
+  db.rows.splice(0);
+  await run(client.admin().deleteGroup('totals.projection'));
+  const again = client.databaseProjection('e', {
+    name: 'totals',
+    value: 'json',
+    store: db.store,
+    write: (records, tx) => tx.rows.push(...records.map(({ value }) => value)),
+    clear: (tx) => tx.rows.splice(0),
+  });
+  expect(await run(again.caughtUp.then(() => [...db.rows]))).toEqual([0]);
+  expect(warnings()).toEqual([expect.stringContaining('was deleted')]);
+  await run(again.close());
+  expect((await start()).warnings()).toEqual([]);
+});

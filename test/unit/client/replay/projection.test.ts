@@ -454,3 +454,27 @@ test('a state that would be loaded differently ends the projection at its first 
   await expect(projection.done).rejects.toThrow('state.sum is of class URL');
   await projection.close();
 });
+
+test.each(['deleted', 'made again'])(
+  'a state that includes a topic that was %s is discarded only by a new version',
+  async (how) => {
+    const { client, admin, cluster, send, run, failure } = await groupWorld(1, NO_RETENTION);
+    for (const topic of ['u', 'unused']) await cluster.addTopic(topic);
+    await send([1, 2]);
+    await cluster.fill('u', 0, 3);
+    const saves = [];
+    const store = { load: async () => saves.at(-1), save: async (next) => void saves.push(next) };
+    const count = async (topics, version?) => {
+      await using each = client.projection(topics, { ...counting, store, version });
+      await each.caughtUp;
+      return each.state;
+    };
+    await run(count(['t', 'u', 'unused']));
+    await run(admin.deleteTopic('unused'));
+    expect(await run(count(['t', 'u']))).toBe(5);
+    await run(admin.deleteTopic('u'));
+    if (how === 'made again') await run(admin.createTopic({ name: 'u', replicationFactor: 1 }));
+    expect((await failure(count(['t']))).code).toBe('INCOMPLETE_REPLAY');
+    expect(await run(count(['t'], 2))).toBe(2);
+  },
+);

@@ -68,8 +68,10 @@ export function addEvents(program: Command, context: CommandContext): void {
     const output = new ChunkedOutput(context.output);
     await withKeyedTopic({ kind: 'events', topic, key }, options, context, async (client) => {
       const store = client.eventStore(topic);
+      const onErase = async (version: number): Promise<void> =>
+        void (await context.errors.write(`the events up to version ${version} were erased\n`));
       const events = follow
-        ? store.subscribe(key, { after, signal })
+        ? store.subscribe(key, { after, signal, onErase })
         : store.read(key, { after, before, backwards, limit, signal });
       for await (const event of events) {
         const { partition, offset: version, value } = event;

@@ -60,7 +60,7 @@ export interface ReadOptions extends StartOptions, CallOptions {
 export interface SubscribeOptions extends StartOptions {
   /**
    * Is called when the events up to this version were erased, before any later event. Delete what
-   * you derived from them.
+   * you derived from them. Without it, such an erasure fails the loop with `VERSION_CONFLICT`.
    */
   readonly onErase?: (version: number) => void | Promise<void>;
 }

@@ -105,7 +105,8 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
       const query = { after, before, backwards, stale, limit: Math.min(left, PAGE_EVENTS) };
       const page = await this.#topic.page(encoded, query, options);
       first ??= page;
-      if (page.erasedVersion !== first.erasedVersion) throw this.#erased(encoded, first, page);
+      if (page.erasedVersion !== first.erasedVersion)
+        throw this.#erased(encoded, first.version!, page, 'during the read; read it again');
       yield* this.#recordsOf(encoded, page, options.signal);
       if (!page.more) return;
       left -= page.records.length;
@@ -121,17 +122,29 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     options: SubscribeOptions = {},
   ): AsyncGenerator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, void, undefined> {
     onlyKnown('`subscribe`', options, { after: true, signal: true, onErase: true });
-    const { onErase = () => {} } = options;
-    if (typeof onErase !== 'function') throw argumentError('option `onErase` must be a function');
+    const { onErase } = options;
+    if (onErase !== undefined && typeof onErase !== 'function')
+      throw argumentError('option `onErase` must be a function');
     const encoded = this.#topic.codec.key(key);
     const cutShort = loopGuard();
-    for (let after = afterOf(options); ; ) {
+    let after = afterOf(options);
+    for (let hasEvents = after !== undefined; ; ) {
       // A stale response can only lack the newest events, and the next poll brings them.
       const query = { after, stale: true, maxWaitMs: POLLS.waitMs };
       const page = await this.#topic.poll(encoded, query, options.signal);
       if (page === undefined) return cutShort();
       const { erasedVersion = -1 } = page;
-      if (after !== undefined && erasedVersion > after) await onErase(erasedVersion);
+      if (after !== undefined && erasedVersion > after) {
+        if (onErase !== undefined) await onErase(erasedVersion);
+        else if (hasEvents)
+          throw this.#erased(
+            encoded,
+            after,
+            page,
+            'after events that this subscriber has got; delete what came from them and subscribe without `after`, or pass `onErase`',
+          );
+      }
+      hasEvents ||= page.records.length > 0;
       yield* this.#recordsOf(encoded, page, options.signal);
       const last = page.records.at(-1)?.offset ?? page.erasedVersion;
       if (last !== undefined) after = Math.max(last, after ?? 0);
@@ -164,9 +177,9 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
   }
 
   /** Without this error, a part of a history would pass for the whole. */
-  #erased(key: Key, first: Page, now: Page): VarveError {
-    const conflicts = [{ key: key.given, expected: first.version!, actual: now.version! }];
-    const message = `key ${shownKey(key)} of ${this.#topic.name} was erased during the read; read it again`;
+  #erased(key: Key, expected: number, now: Page, when: string): VarveError {
+    const conflicts = [{ key: key.given, expected, actual: now.version! }];
+    const message = `key ${shownKey(key)} of ${this.#topic.name} was erased ${when}`;
     return new VarveError('VERSION_CONFLICT', message, { conflicts });
   }
 

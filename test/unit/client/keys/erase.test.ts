@@ -27,7 +27,7 @@ test('an erased key has no events, no cached state and no snapshot, and begins a
   await run(store.append('other', ['stays'], ANY));
   await world.pass(100);
   expect(await world.snapshot()).toContain('secret');
-  const subscription = store.subscribe('k', { after: 1 });
+  const subscription = store.subscribe('k', { after: 1, onErase() {} });
   const next = subscription.next();
   const eraser = (await anotherClient(world)).eventStore('e', { value: 'json' });
   await expect(run(eraser.erase('k', { expected: 0 }))).rejects.toMatchObject({
@@ -151,4 +151,18 @@ test('snapshots are erased as soon as their events, and that time returns to a d
     const [reset] = await run(admin.describeConfigs([name], { keys: [LAG] }));
     expect(reset.entries[0].value).toBe('86400000');
   }
+});
+
+test('a subscriber without `onErase` fails if events that it has got are erased', async () => {
+  const { store, run, failure } = await open();
+  await run(store.append('k', ['old'], ANY));
+  const subscription = store.subscribe('k');
+  await run(subscription.next());
+  await run(store.erase('k'));
+  await run(store.append('k', ['new'], ANY));
+  expect(await failure(subscription.next())).toMatchObject({
+    code: 'VERSION_CONFLICT',
+    message: expect.stringContaining('`onErase`'),
+  });
+  expect((await run(store.subscribe('k').next())).value).toMatchObject({ value: 'new' });
 });

@@ -43,7 +43,7 @@ export const inherited = (serialization: Serialization): Serialization =>
     ? Object.assign({ '~standard': serialization['~standard'] }, { [STORE]: 'inherited' })
     : serialization;
 
-const isSchema = (serialization: Serialization): serialization is StandardSchemaV1 =>
+export const isSchema = (serialization: Serialization): serialization is StandardSchemaV1 =>
   '~standard' in Object(serialization) && !isSerializer(serialization as object);
 
 /** Whether a schema has left out a field of stored JSON when it made `decoded` of it. */

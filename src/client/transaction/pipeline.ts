@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { ErrorResult, HandlerContext } from '../api/group.ts';
 import type { Pipeline, PipelineHandler, PipelineOutput } from '../api/pipeline.ts';
 import type { AnyRecord, ClientEnv } from '../client-env.ts';
@@ -10,6 +11,7 @@ import { groupSettings } from '../group/group-options.ts';
 import type { GroupDeps } from '../group/group-start.ts';
 import type { HeldPartition } from '../group/held-partition.ts';
 import { CallContext } from '../group/run/handler-call.ts';
+import { jobOf, readAgain } from '../group/run/job-reader.ts';
 import type { Job } from '../group/run/partition-jobs.ts';
 import { RecordRunner } from '../group/run/record-runner.ts';
 import { type RunSettings, runSettings } from '../group/run/run-options.ts';
@@ -19,7 +21,12 @@ import type { EncodedRecord, Outbox } from '../producer/outbox.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
 import type { AnyOutgoing } from '../producer/record-encoder.ts';
 import { isDue, PipelineCommitter } from './pipeline-committer.ts';
-import { type AnyPipelineOptions, splitOptions } from './pipeline-options.ts';
+import {
+  type AnyPipelineOptions,
+  type Field,
+  sameFormatFields,
+  splitOptions,
+} from './pipeline-options.ts';
 import { PipelineResults } from './pipeline-results.ts';
 import { ResultSizes } from './result-sizes.ts';
 import { requireUnscheduled } from './transactional-producer.ts';
@@ -40,6 +47,8 @@ export class RunningPipeline {
   readonly #transactor: Transactor;
   readonly #results = new PipelineResults();
   readonly #sizes: ResultSizes;
+  readonly #decoder: RecordDecoder<unknown, unknown>;
+  readonly #sameFormat: readonly Field[];
   readonly #committer: PipelineCommitter;
   readonly #driver: GroupDriver;
   #failure: { readonly error: unknown } | undefined;
@@ -62,6 +71,8 @@ export class RunningPipeline {
       settings.fetching.maxDecompressedBytes,
       new DecodeRetries(member, env, deps.logger),
     );
+    this.#decoder = decoder;
+    this.#sameFormat = sameFormatFields(options);
     this.#handler = handler;
     this.#env = env;
     this.#deps = deps;
@@ -162,10 +173,42 @@ export class RunningPipeline {
     // Undefined if the handler has closed the pipeline.
     const held = this.#driver.state.held.get(record.topic, record.partition);
     const out = new Output(new AbortController(), this.#transactor.outbox, this.#env);
-    const choice = await out.collect(() => onError(out.send));
-    if (choice === 'skip' && held !== undefined)
-      this.#keep(held, record, await this.#serialized(out));
+    const passedOn: Field[][] = [];
+    const send: Output['send'] = (given) => {
+      out.send(given);
+      passedOn.push(this.#sameFormat.filter((field) => given[field] === record[field]));
+    };
+    const choice = await out.collect(() => onError(send));
+    if (choice !== 'skip' || held === undefined) return choice;
+    const results = await this.#asRead(record, await this.#serialized(out), passedOn);
+    await this.#sizes.check(results, out.signal);
+    this.#keep(held, record, results);
     return choice;
+  }
+
+  /**
+   * A key or value that is set aside unchanged keeps its bytes, as reading may have dropped a part.
+   *
+   * @param passedOn for each result, the fields that it has taken from the record
+   */
+  async #asRead(
+    record: AnyRecord,
+    results: EncodedRecord[],
+    passedOn: readonly Field[][],
+  ): Promise<EncodedRecord[]> {
+    if (passedOn.flat().length === 0) return results;
+    const job = jobOf(record);
+    const read = await readAgain(job, this.#decoder);
+    return results.map((result, at) => {
+      const own = { ...result.record };
+      for (const field of passedOn[at]!) {
+        const bytes = job.source![field];
+        // A view would keep its whole response in memory.
+        if (isDeepStrictEqual(record[field], read[field]))
+          own[field] = bytes && new Uint8Array(bytes);
+      }
+      return { ...result, record: own };
+    });
   }
 
   #keep(held: HeldPartition, { offset }: AnyRecord, results: readonly EncodedRecord[]): void {

@@ -174,5 +174,11 @@ const withOwnFields = (record: ConsumerRecord): ConsumerRecord => ({
 export async function readAgain(job: Job, decoder: JobReaderDeps['decoder']): Promise<AnyRecord> {
   const decoded = await decoder.decodeRecord(withOwnFields(job.source!), job);
   if (decoded instanceof Unreadable) throw decoded.error;
+  jobsOfRecords.set(decoded, job);
   return decoded;
 }
+
+const jobsOfRecords = new WeakMap<AnyRecord, Job>();
+
+/** The job of a record that `readAgain` has returned. */
+export const jobOf = (record: AnyRecord): Job => jobsOfRecords.get(record)!;

@@ -466,3 +466,29 @@ test('a large result is stored if it fits once compressed, or after its limit wa
   await pass(3_000);
   expect((await values()).map(({ length }) => length)).toEqual([2e6, 1, 2e6]);
 });
+
+test.each([
+  ['as it was read', {}, () => {}, { total: 1, coupon: 'X' }],
+  ['through plain JSON', { value: 'json' }, () => {}, { total: 1, coupon: 'X' }],
+  ['after a change', {}, (value) => Object.assign(value, { total: 2 }), { total: 2 }],
+])('onError sets a record aside %s', async (_, output, change, stored) => {
+  const { client, start, run, pass, values } = await pipelineWorld();
+  await run(
+    client.producer({ value: 'json' }).send({ topic: 'in', value: { total: 1, coupon: 'X' } }),
+  );
+  const validate = ({ total }) => ({ value: { total } });
+  void start(
+    {
+      value: { '~standard': { version: 1, vendor: 'test', validate } },
+      output,
+      onError(_, record, { send }) {
+        change(record.value);
+        send({ ...record, topic: 'out' });
+        return 'skip';
+      },
+    },
+    () => Promise.reject(new Error('no')),
+  );
+  await pass(3_000);
+  expect(await values()).toEqual([stored]);
+});

@@ -71,6 +71,8 @@ export class FaultyTransport implements Transport {
   fetchLatencyMs = 0;
   /** The credit that a producer begins with, in place of the broker's. */
   produceCreditBytes: number | undefined;
+  /** Brokers get no `partition_count`, which those of 0.5.0 do not know. */
+  hidesPartitionCount = false;
   readonly produced: ProduceRequest[] = [];
   readonly fetches: FetchRequest[] = [];
   readonly calls: string[] = [];
@@ -160,7 +162,8 @@ export class FaultyTransport implements Transport {
         if (action === 'drop before') stream.fail(BROKEN);
         else if (typeof action === 'object' && 'error' in action) {
           this.#timers.after(1, () => respond(refusal(request, action.error)));
-        } else if (action !== 'ignore') toBroker(message);
+        } else if (action !== 'ignore')
+          toBroker(this.hidesPartitionCount ? withoutCounts(request) : message);
       },
       toClient: (message) => {
         const response = produceMethod.response.decode(message);
@@ -228,6 +231,12 @@ export const refuseWith = (error: ProtocolError) => () => ({
   error: toErrorMessage(error),
   records: [],
 });
+
+const withoutCounts = (request: ProduceRequest): Uint8Array =>
+  produceMethod.request.encode({
+    ...request,
+    partitions: request.partitions.map((each) => ({ ...each, partitionCount: 0 })),
+  });
 
 const refusal = ({ correlationId, partitions }: ProduceRequest, error: ProtocolError) => ({
   correlationId,

@@ -328,11 +328,14 @@ export class PartitionQueue {
   /**
    * Takes out all batches, once none is in flight or may be stored.
    *
-   * @param isAnew the topic was made again, so none is stored
+   * @param isAnew the topic has another id, so no repeat can tell whether a batch is stored
    */
   withdraw(isAnew: boolean): ProducerBatch[] {
     if (this.#inFlightCount > 0) return [];
-    if (!isAnew && this.#sent.some(({ mayBeStored }) => mayBeStored)) return [];
+    const inDoubt = this.#sent.filter(({ mayBeStored }) => mayBeStored);
+    if (!isAnew && inDoubt.length > 0) return [];
+    for (const batch of inDoubt) if (!batch.isSettled) this.#giveUp(batch, madeAgain(this.topic));
+    this.#settle();
     const [first] = this.#sent;
     const batches = [...this.#sent.splice(0), ...this.#waiting.splice(0)];
     // A transaction has one epoch, and its broker takes no batch after a gap.
@@ -452,6 +455,11 @@ export class PartitionQueue {
     this.#storedMs = Number.NEGATIVE_INFINITY;
   }
 }
+
+const madeAgain = (topic: string): VarveError =>
+  new VarveError('STALE_METADATA', `topic ${topic} was deleted and created again`, {
+    retriable: true,
+  });
 
 function outcomeUnknown(batch: ProducerBatch, cause: VarveError): VarveError {
   const { topic, partition } = batch.place;

@@ -25,11 +25,11 @@ interface BatchedRecord {
   readonly isPinned: boolean;
 }
 
-/** Sends a record again. It stays in its partition only if `isPinned`. */
+/** Sends the records of a batch again. Only those that are pinned stay in their partition. */
 export type TakeBack = (
-  record: NewRecord,
-  from: { readonly partition: number; readonly isPinned: boolean },
-) => Promise<RecordMetadata>;
+  records: readonly BatchedRecord[],
+  from: ProducerBatchPlace,
+) => Promise<PromiseSettledResult<RecordMetadata>[]>;
 
 /** Settings that all batches of a producer share. */
 export interface ProducerBatchContext {
@@ -291,12 +291,8 @@ export class ProducerBatch {
 
   /** Its records go another way, and keep their promises; this batch is done then. */
   handBack(takeBack: TakeBack): void {
-    const { partition } = this.place;
-    const sent = this.#records().map(({ record, isPinned }) =>
-      takeBack(record, { partition, isPinned }),
-    );
     this.#isSettled = true;
-    void Promise.allSettled(sent).then((results) =>
+    void takeBack(this.#records(), this.place).then((results) =>
       this.#settled.resolve({ metadataOf: (index) => settledValue(results[index]!) }),
     );
     this.#end();

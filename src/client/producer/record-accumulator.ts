@@ -42,7 +42,7 @@ const LEAST_BATCH_BYTES = 1024;
 /** Beyond `bufferBytes`, for the partitions that are not what has filled the buffer. */
 const RESERVE_SHARE = 1 / 4;
 
-/** The topic was made again, so it has none of the batches that were sent before. */
+/** The topic was made again, or a broker that lags has described the deleted one. */
 const isAnew = ({ metadata, routedBy }: TopicQueues): boolean =>
   metadata.topicId !== routedBy.topicId;
 

@@ -325,6 +325,8 @@ export class Sender {
     const knowsLeader =
       reaction === 'refresh' &&
       this.#deps.metadata.learnLeader(topic, partition, { leaderId, leaderEpoch });
+    // The broker that describes the topic may be the one that lags.
+    if (error.code === 'STALE_METADATA') this.#deps.metadata.rotateBroker();
     if (reaction === 'refresh' && !knowsLeader) void this.#deps.metadata.refresh(topic, nodeId);
     const atOnce = knowsLeader || reaction === 'split' || reaction === 'fail';
     const waitMs = atOnce ? 0 : retryMs(queue.attempts, this.#env.random);

@@ -1,5 +1,6 @@
 import type { NewRecord } from '../../records/record.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
+import type { RecordMetadata } from '../api/records.ts';
 import { isUnknownTopic, type TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { VarveError } from '../errors.ts';
 import { UNKNOWN_TOPIC_MAX_WAIT_MS } from '../retry.ts';
@@ -82,10 +83,7 @@ export class TopicLine {
 
   /** Nothing of the topic is unsettled here or in a batch. */
   get isIdle(): boolean {
-    return (
-      this.#isEmpty &&
-      !this.#deps.accumulator.topic(this.#name)?.unsettled.some((count) => count > 0)
-    );
+    return this.#isEmpty && !this.#hasBatches;
   }
 
   /**
@@ -125,7 +123,7 @@ export class TopicLine {
   /** Applies new metadata. */
   refresh(): void {
     const known = this.#deps.metadata.topic(this.#name);
-    if (this.#topic === undefined) return;
+    if (this.#topic === undefined && !this.#hasBatches) return;
     if (known !== undefined) this.#learn(known);
     // It may come back with another number of partitions, so new calls must not pick one yet.
     else {
@@ -136,6 +134,10 @@ export class TopicLine {
 
   get #isEmpty(): boolean {
     return this.#unrouted + this.#partitions.size + this.#missing.size === 0;
+  }
+
+  get #hasBatches(): boolean {
+    return this.#deps.accumulator.topic(this.#name)?.unsettled.some((count) => count > 0) === true;
   }
 
   get #unrouted(): number {
@@ -181,23 +183,34 @@ export class TopicLine {
 
   /** False while records of the old routing are on their way. */
   #takeNewRouting(topic: TopicQueues): boolean {
-    const hasBatches = topic.unsettled.some((count) => count > 0);
+    const hasBatches = this.#hasBatches;
     if (hasBatches) void this.#deps.accumulator.whenSpaceFreed().then(() => this.#advanceSoon());
     if (hasBatches || this.#partitions.size > 0) return false;
     topic.routedBy = topic.metadata;
     topic.takeBack = undefined;
+    // A partition's batches must be in the order of their deadlines.
+    for (const call of [...this.#takenBack].sort((a, b) => a.sinceMs - b.sinceMs))
+      call.moveTo(this.#takenBack, call.item);
+    // They must not linger, as a flush may wait for their old batches.
+    if (this.#takenBack.size > 0) void this.#deps.calls.flush();
     return true;
   }
 
-  readonly #takeBack: TakeBack = (record, { partition, isPinned }) => {
-    // Later records with ids wait for this one, and cannot follow it.
-    if (this.#partitions.get(partition)?.hasIds) return Promise.reject(repartitioned(this.#name));
-    const call = this.#deps.calls.add(
-      this.#takenBack,
-      plainWrite(record, isPinned ? partition : -1),
+  readonly #takeBack: TakeBack = (records, { partition, createdMs }) => {
+    const { calls, env, settings } = this.#deps;
+    // Later records with ids wait for these, and cannot follow them.
+    if (this.#partitions.get(partition)?.hasIds)
+      return Promise.allSettled(records.map(() => Promise.reject(repartitioned(this.#name))));
+    const again = records.map(({ record, isPinned }) =>
+      calls.add(this.#takenBack, plainWrite(record, isPinned ? partition : -1), createdMs),
     );
+    const leftMs = createdMs + settings.deliveryTimeoutMs - env.clock.monotonicMs();
+    const deadline = env.timers.after(Math.max(0, leftMs), () => {
+      for (const call of again) call.giveUp();
+    });
     this.#advanceSoon();
-    return call.promise(undefined);
+    const sent = again.map((call) => call.promise<RecordMetadata>(undefined));
+    return Promise.allSettled(sent).finally(() => deadline.cancel());
   };
 
   #routeAll<Item extends Write | undefined>(topic: TopicQueues, line: Line<Item>): void {

@@ -162,9 +162,13 @@ export class WaitingCalls {
     throw new VarveError('BUFFER_FULL', message, { retriable: true });
   }
 
-  add<Item>(line: Line<Item>, item: Item): Call<Item> {
-    const nowMs = this.#env.clock.monotonicMs();
-    const call = new Call(this, this.#all, ++this.#serial, nowMs);
+  /** @param sinceMs if it is earlier than now, the caller has to watch the deadline */
+  add<Item>(
+    line: Line<Item>,
+    item: Item,
+    sinceMs: number = this.#env.clock.monotonicMs(),
+  ): Call<Item> {
+    const call = new Call(this, this.#all, ++this.#serial, sinceMs);
     this.#due ??= call;
     this.#timer ??= this.#env.timers.after(this.#timeoutMs, this.#expire);
     return call.moveTo(line, item);

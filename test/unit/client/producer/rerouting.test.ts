@@ -118,3 +118,71 @@ test('a batch whose response was lost is not stored a second time elsewhere', as
   await run(sent);
   expect(await stored()).toEqual(expected(1, '1'));
 });
+
+test('a batch whose response was lost is not stored a second time in a topic made again', async () => {
+  const { producer, remake, run, wire, pass, failure, stored } = await used(2);
+  let old: Uint8Array | undefined;
+  let lags = false;
+  wire.aroundCall = async (method, send) => {
+    const response = await send();
+    if (method !== 'DescribeTopics') return response;
+    old ??= response.slice();
+    return lags ? old : response;
+  };
+  wire.onProduce = () => 'drop after';
+  const first = producer.send({ topic: 'u', value: 'x' });
+  await pass(100);
+  wire.onProduce = () => 'answer';
+  await run(first);
+  await remake(1);
+  await run(producer.sendBatch(recordsOf('1')));
+  lags = true;
+  let requests = 0;
+  wire.onProduce = () => (requests++ === 0 ? 'drop after' : 'answer');
+  const failed = producer.sendBatch(recordsOf('2'));
+  failed.catch(() => {});
+  await pass(500);
+  lags = false;
+  expect(await failure(failed)).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+  expect(await stored()).toEqual(expected(1, '12'));
+});
+
+test('records that were sent while the topic was gone go to its new partitions', async () => {
+  const { producer, admin, run, pass, stored } = await used();
+  await run(admin.deleteTopic('u'));
+  const sent = producer.sendBatch(recordsOf('1'));
+  await pass(500);
+  await run(admin.createTopic({ name: 'u', partitionCount: 6 }));
+  await run(sent);
+  expect(await stored()).toEqual(expected(6, '1'));
+});
+
+test('brokers that lag do not keep the new number from a producer', async () => {
+  const { producer, admin, grow, run, wire, elapsedMs } = await used();
+  let [nodeId, old] = [0, new Uint8Array()];
+  wire.onCall = (_, id) => {
+    nodeId = id;
+  };
+  wire.aroundCall = async (_, send) => {
+    old = await send();
+    return old.slice();
+  };
+  const [{ leaderId }] = (await run(admin.describeTopic('u'))).partitions;
+  wire.aroundCall = async (method, send) =>
+    method === 'DescribeTopics' && nodeId !== leaderId ? old.slice() : send();
+  await grow(6);
+  const sinceMs = elapsedMs();
+  await run(producer.sendBatch(recordsOf('1')));
+  expect(elapsedMs() - sinceMs).toBeLessThan(2_000);
+});
+
+test('records that are routed again do not linger in a flush', async () => {
+  const { client, grow, run, elapsedMs } = await used();
+  const producer = client.producer({ ...STRINGS, lingerMs: 5_000, alwaysLinger: true });
+  await run(producer.send({ topic: 'u', value: 'first' }));
+  await grow(6);
+  const sinceMs = elapsedMs();
+  void producer.sendBatch(recordsOf('1'), { signal: new AbortController().signal });
+  await run(producer.flush());
+  expect(elapsedMs() - sinceMs).toBeLessThan(1_000);
+});

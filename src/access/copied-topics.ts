@@ -1,18 +1,27 @@
 import type { MetadataImage } from '../metadata/image.ts';
 import { redriveTopicOf } from '../metadata/queues.ts';
+import { snapshotTableOf } from '../model/snapshot-table.ts';
+
+const SNAPSHOTS = snapshotTableOf('');
 
 type Queues = MetadataImage['queues'];
 
 /** Each read of a topic looks here. */
 const indexes = new WeakMap<Queues, Map<string, string[]>>();
 
-/** The topics whose records queues copy into this one, also by way of other dead letters. */
+/**
+ * The topics whose content Varve copies into this one: the store of a snapshot table, and the topics
+ * of the queues whose dead letters it has. Also theirs, and so on.
+ */
 export function originsOf(queues: Queues, topic: string): readonly string[] {
   const index = indexes.get(queues) ?? indexOf(queues);
-  if (!index.has(topic)) return [];
-  const origins = new Set(index.get(topic));
-  for (const origin of origins) for (const next of index.get(origin) ?? []) origins.add(next);
-  return [...origins];
+  if (!index.has(topic) && !topic.endsWith(SNAPSHOTS)) return [];
+  const found = new Set([topic]);
+  for (const copy of found) {
+    for (const origin of index.get(copy) ?? []) found.add(origin);
+    if (copy.endsWith(SNAPSHOTS)) found.add(copy.slice(0, -SNAPSHOTS.length));
+  }
+  return [...found].slice(1);
 }
 
 function indexOf(queues: Queues): Map<string, string[]> {

@@ -1,6 +1,7 @@
 import { accessSettings, isModeNamed, unnamedModeAdvice } from '../access/access-config.ts';
 import { type GivenSettings, parseSettings } from '../config/parse-settings.ts';
 import { SettingError } from '../config/setting.ts';
+import { consoleSettings } from '../console/console-config.ts';
 import {
   differencesOf,
   type FileValues,
@@ -29,7 +30,8 @@ export class ClusterSettings {
     this.#nodeId = nodeId;
     this.own = fileValuesOf(settings);
     const { jwksUrl, issuersFile } = parseSettings(loginSettings, settings);
-    this.hasTokens = jwksUrl !== '' || issuersFile !== '';
+    const { oidcIssuer } = parseSettings({ oidcIssuer: consoleSettings.oidcIssuer }, settings);
+    this.hasTokens = [jwksUrl, issuersFile, oidcIssuer].some((each) => each !== '');
     this.#hasAccessFile = parseSettings(accessSettings, settings).file !== '';
   }
 

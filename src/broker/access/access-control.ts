@@ -163,8 +163,8 @@ export class AccessControl {
   }
 
   /**
-   * Redriven jobs and dead letters are copies from the topics of a queue, so a denial of Read on
-   * those holds for them. The reader of redriven jobs needs Read on those topics, too.
+   * A denial of Read holds for the copies of a topic: snapshots, dead letters and redriven jobs. The
+   * reader of redriven jobs needs Read on the topics of their queue, too.
    */
   #sourceLacking(caller: Subject, right: Right): Right | undefined {
     if (right.operation !== 'Read' || right.resource !== 'topic') return undefined;

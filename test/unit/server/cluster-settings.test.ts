@@ -155,6 +155,7 @@ test('a new cluster with OIDC starts only with a mode', async () => {
 test.each([
   ['ACLs', FILE],
   ['OIDC logins', TOKENS],
+  ['OIDC logins', { 'console.oidc.issuer': 'https://id.test', 'console.oidc.client.id': 'v' }],
 ])('an existing cluster with %s stays open, but needs a mode to be upgraded', async (what, own) => {
   const { cluster, at, start, alter, modes, problems } = await atLevel(8, () => started({}));
   await write(cluster, 'access.yaml', USERS);

@@ -207,6 +207,14 @@ test('the redriven jobs of a queue need Read on its topics', async () => {
   expect((await read()).error.name).toBe('NONE');
 });
 
+test('a denial of Read on a store holds for its snapshots', async () => {
+  const { as, grant } = await open();
+  await grant({ user: 'eve', consumer: '*' });
+  expect(as('eve').may('Read', 'topic', 's.snapshots')).toBe(true);
+  await grant({ user: 'eve', consumer: 's', deny: true });
+  expect(as('eve').may('Read', 'topic', 's.snapshots')).toBe(false);
+});
+
 test('a denial of Read on a topic holds for the copies of its jobs', async () => {
   const { world, as, grant } = await open();
   const [first, second] = ['q.dead-letters', 'r.dead-letters'];

@@ -5,6 +5,7 @@ import { queueWorld } from '../../../support/queue-world.ts';
 import { makeBatch } from '../../log/log-world.ts';
 import { item } from '../broker-world.ts';
 
+const AUDITED = { settings: { 'access.mode': 'audit' } };
 const FORCE = { force: true };
 const refusal = (text: string) => ({
   code: 'POLICY_VIOLATION',
@@ -32,6 +33,29 @@ test('a queue is not deleted with the only copies of redriven jobs, unless that 
   await run(admin.createQueue('idle', { topics: ['t'], from: 'latest' }));
   await run(admin.deleteQueue('idle'));
   expect(await run(admin.listQueues())).toEqual([]);
+});
+
+test('deleting a queue does not open its dead letters to a denied user', async () => {
+  const { run, send, work, pass, failure, admin } = await queueWorld({ attempts: 1 }, AUDITED);
+  await send([1]);
+  const { queue } = work((job) => job.reject('no'));
+  await pass(2_000);
+  await run(queue.close());
+  await run(admin.grant({ user: 'eve', consumer: '*' }));
+  await run(admin.grant({ user: 'eve', consumer: 't', deny: true }));
+  expect(await failure(admin.deleteQueue('q'))).toMatchObject(refusal('deny them q.dead-letters'));
+  await run(admin.grant({ user: 'eve', consumer: 'q.dead-letters', deny: true }));
+  await run(admin.deleteQueue('q'));
+});
+
+test('with tokens, a denial for a plain name that no user has needs a confirmation', async () => {
+  const { run, failure, admin, cluster } = await queueWorld({}, AUDITED);
+  const { loginConfig } = cluster.servers.node(1).server.broker.services;
+  Object.assign(loginConfig, { jwksUrl: 'file:///keys' });
+  const denial = { user: 'alice', consumer: 't', deny: true };
+  expect(await failure(admin.grant(denial))).toMatchObject(refusal('oidc:alice'));
+  await run(admin.grant({ ...denial, user: 'oidc:alice' }));
+  await run(admin.grant(denial, FORCE));
 });
 
 test('keys do not move away from unfinished jobs in key order', async () => {

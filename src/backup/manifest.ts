@@ -118,8 +118,6 @@ export interface TopicBackup {
 /** The access file that a cluster followed. */
 export interface SavedAccessFile {
   readonly users: readonly string[];
-  /** The users whose password was still that of the file. */
-  readonly seededUsers: readonly string[];
   /** By `aclText`. */
   readonly acls: readonly string[];
   /** Of this file, and of the earlier ones with its revision. */

@@ -1,5 +1,5 @@
 import { nameList } from '../../model/name-list.ts';
-import { exposureOf } from '../restore/exposure.ts';
+import { exposuresOf } from '../restore/exposure.ts';
 import type { Facts, Warn } from '../restore/inspect-target.ts';
 import { relativesOf } from '../restore/live-topics.ts';
 import { keepsName } from '../restore/options.ts';
@@ -45,8 +45,7 @@ export function planStep(facts: Facts): Step {
     if (other.deletion) warn(`${topic.name} will lack what this cluster has added to ${what}`);
   }
   const queues = planQueues(facts, warn);
-  const exposure = exposureOf(facts);
-  if (exposure !== undefined) warn(exposure);
+  for (const text of exposuresOf(facts)) warn(text);
   const plan: Plan = {
     backup: selection.manifest.id,
     olderBackups: [],

@@ -1,6 +1,6 @@
 import { varveErrorOf } from '../../client/errors.ts';
 import { unconfirmed } from '../../model/confirmation.ts';
-import { exposureOf } from './exposure.ts';
+import { exposuresOf } from './exposure.ts';
 import type { Facts } from './inspect-target.ts';
 import { restoredConfigs } from './topic-configs.ts';
 
@@ -15,7 +15,7 @@ export function checkConfirmed(facts: Facts): void {
   const { options, selection } = facts;
   if (options.force || options.isDryRun) return;
   const losses = [
-    exposureOf(facts),
+    ...exposuresOf(facts),
     ...selection.topics.map((topic) => restoredConfigs(facts, topic).loss),
   ].filter(Boolean);
   if (losses.length === 0) return;

@@ -1,9 +1,29 @@
 import { lossOfProtection, newReaders } from '../../access/new-readers.ts';
+import { nameList } from '../../model/name-list.ts';
 import type { Facts } from './inspect-target.ts';
+import { doubtOfAccessFile } from './plan-access.ts';
 import { denialsIn, withAcls } from './saved-access.ts';
 
+/** The ways in which the cluster would be more open than the original. */
+export const exposuresOf = (facts: Facts): string[] =>
+  [exposureOf(facts), doubtOfAccessFile(facts), ...renamedExposures(facts)].filter(
+    (text) => text !== undefined,
+  );
+
+/** A promotion opens the copy of an excluded topic under another name, which its denials miss. */
+function renamedExposures({ selection, cluster, original }: Facts): string[] {
+  const { mode, access } = original;
+  if (mode !== 'enforce' || access === undefined) return [];
+  const after = withAcls(access, denialsIn(cluster.image.access));
+  return (selection.renamed ?? []).flatMap(({ from, to }) => {
+    const readers = newReaders({ access, name: from }, { access: after, name: to });
+    const loss = `${nameList(readers)} could read ${to}, and could not read ${from}. First give ${to} the denials that it needs`;
+    return readers.length > 0 ? loss : [];
+  });
+}
+
 /** Says who could read one restored topic, and could not read its original. */
-export function exposureOf({ options, selection, cluster, original }: Facts): string | undefined {
+function exposureOf({ options, selection, cluster, original }: Facts): string | undefined {
   const [topic] = selection.topics;
   // The restore of a whole cluster brings the mode and the ACLs along.
   if (options.topic === undefined || topic === undefined) return undefined;

@@ -11,7 +11,7 @@ import {
 import { type Acl, aclText } from '../../model/acl.ts';
 import type { SavedAccessFile } from '../manifest.ts';
 import type { Facts, Warn } from './inspect-target.ts';
-import { type SavedAccess, withAcls } from './saved-access.ts';
+import { withAcls } from './saved-access.ts';
 
 /**
  * What becomes of a user or a right. One that is `kept` differs from the backup, or is not in it.
@@ -31,25 +31,20 @@ export const NO_ACCESS_STEP: AccessStep = { users: [], rights: [], records: [] }
 
 /**
  * The backup wins over what an access file has seeded: the original had that file, too, and its
- * admins have changed things since. But what was taken away by an edit of that file after the backup
- * stays away. What people have made in the new cluster stays.
+ * admins have changed things since. But what a higher revision of that file has taken away stays
+ * away. What people have made in the new cluster stays.
  */
 export function planAccess({ cluster, original, login, options }: Facts, warn: Warn): AccessStep {
   const { access } = cluster.image;
-  const old = !options.revives && isEditedSince(original, access) ? original.file : undefined;
-  const saved = old
-    ? withoutRemovals(original.access!, old, access.fileContent!, warn)
-    : original.access!;
-  const [oldPasswords, oldAcls] = [new Set(old?.seededUsers), new Set(old?.acls)];
-  const isNewer = (subject: string | Acl): boolean =>
-    typeof subject === 'string'
-      ? oldPasswords.has(subject)
-      : old !== undefined && subject.permission === 'deny' && !oldAcls.has(aclText(subject));
+  const isNewer = access.fileRevision > original.access!.fileRevision;
+  const saved =
+    isNewer && !options.revives && original.file && access.fileContent
+      ? withoutRemovals(original.access!, original.file, access.fileContent, warn)
+      : original.access!;
   const whyKept: WhyKept = (subject, isSeeded) => {
     if (!isSeeded) return 'the cluster has it already';
-    if (access.fileRevision > saved.fileRevision)
+    if (isNewer)
       return `access.file has revision ${access.fileRevision}, and the backup only ${saved.fileRevision}`;
-    if (isNewer(subject)) return 'access.file has changed since the backup';
     const principal = typeof subject === 'string' ? `User:${subject}` : subject.principal;
     return principal === login.principal ? 'this restore logs in with it' : undefined;
   };
@@ -68,12 +63,28 @@ export function planAccess({ cluster, original, login, options }: Facts, warn: W
   return { users, rights, records };
 }
 
-/** Whether the cluster follows a file that the original has never followed, nor outgrown. */
-function isEditedSince({ access, file }: SavedAccess, { fileContent }: AccessImage): boolean {
-  if (file === undefined || fileContent === undefined) return false;
-  const { revision, digests } = fileContent;
-  if (revision !== access!.fileRevision) return revision > access!.fileRevision;
-  return !file.digests.includes(digests.at(-1)!);
+/**
+ * A file that the original has never followed, with the same revision, may be newer than the backup
+ * or outdated. Either guess could bring back a password.
+ */
+export function doubtOfAccessFile({
+  cluster,
+  original,
+  login,
+  options,
+}: Facts): string | undefined {
+  const { fileContent: own } = cluster.image.access;
+  const { file, access } = original;
+  if (options.topic !== undefined || options.revives || !file || !own) return undefined;
+  if (own.revision !== access!.fileRevision || file.digests.includes(own.digests.at(-1)!))
+    return undefined;
+  const isOfOthers =
+    file.users.some((name) => `User:${name}` !== login.principal) ||
+    file.acls.length > 0 ||
+    own.acls.some(({ permission }) => permission === 'deny');
+  return isOfOthers
+    ? `the backup replaces the users, passwords and rights of this cluster's access.file, which differs from the original's. If it is the newer one, first raise its revision above ${own.revision} and restart a node, so that what it has taken away stays away`
+    : undefined;
 }
 
 /** As at an edit, a user goes with its grants. No denial is lifted. */

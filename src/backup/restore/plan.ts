@@ -5,7 +5,7 @@ import { ANONYMOUS } from '../../model/caller.ts';
 import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
 import { checkQueues } from './capacity.ts';
-import { exposureOf } from './exposure.ts';
+import { exposuresOf } from './exposure.ts';
 import type { Facts, ScheduleCount, Warn } from './inspect-target.ts';
 import { lossWarnings } from './lost-earlier.ts';
 import { hasState, keepsName } from './options.ts';
@@ -14,6 +14,7 @@ import { type GroupPlan, planGroups } from './plan-groups.ts';
 import { planQueues, type QueuePlan, type QueueStep, queuePlansOf } from './plan-queues.ts';
 import { planTopic, type TopicPlan } from './plan-topics.ts';
 import { topicNamed } from './selection.ts';
+import { restoredSettings } from './topic-configs.ts';
 
 export const ACCESS_MODE = 'access.mode';
 
@@ -80,8 +81,7 @@ export function planRestore(facts: Facts): Decision {
   const groups = planGroups(facts, warn);
   const queues = planQueues(facts, warn);
   const access = isWhole ? planAccess(facts, warn) : NO_ACCESS_STEP;
-  const exposure = exposureOf(facts);
-  if (exposure !== undefined) warn(exposure);
+  for (const text of exposuresOf(facts)) warn(text);
   const older = [around?.before, around?.after].flatMap((each) => each?.id ?? []);
   const plan: Plan = {
     backup: manifest.id,
@@ -149,12 +149,11 @@ function planSchedules(
 }
 
 /** What the cluster has of its own stays. */
-function planSettings(
-  { selection, cluster, options, metadata, original: { mode: accessMode } }: Facts,
-  warn: Warn,
-): Plan['settings'] {
+function planSettings(facts: Facts, warn: Warn): Plan['settings'] {
+  const { cluster, options, metadata, original } = facts;
   const { image } = cluster;
-  const { settings } = selection.manifest;
+  const { mode: accessMode } = original;
+  const settings = restoredSettings(facts);
   const own = image.brokerConfigs.get(null);
   const compare = (what: string, present: unknown, saved: unknown): void => {
     if (present !== undefined && !isDeepStrictEqual(present, saved))

@@ -32,6 +32,8 @@ export interface Selection {
   readonly around?: Around;
   /** Likewise. How many of the restored records have a later timestamp. */
   readonly laterKept?: number;
+  /** Only for a promotion: the excluded topics, whose copies open under other names. */
+  readonly renamed?: readonly { readonly from: string; readonly to: string }[];
   readonly warnings: readonly string[];
 }
 

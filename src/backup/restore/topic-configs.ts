@@ -1,5 +1,6 @@
 import { activatesCompression } from '../../controller/topics/compressed-topics.ts';
 import { retentionLoss } from '../../log/retention-losses.ts';
+import { topicLogDefaultSettings, topicLogSettings } from '../../log/topic-config.ts';
 import { DEDUPLICATION_WINDOW, retentionCovering } from '../../model/deduplication.ts';
 import { COMPRESSION_ACTIVE, COMPRESSION_TYPE } from '../../model/topic-compression.ts';
 import { type Promises, promisesOf } from '../../operations/impact.ts';
@@ -20,12 +21,14 @@ export interface RestoredConfigs {
   readonly loss: string | undefined;
 }
 
-const LIMITS = {
-  'retention.ms': 'keptMs',
-  'retention.bytes': 'keptBytes',
-  'min.compaction.lag.ms': 'replacedMs',
-  'delete.retention.ms': 'tombstonesMs',
-} as const;
+const LIMITS = [
+  ['retentionMs', 'keptMs'],
+  ['retentionBytes', 'keptBytes'],
+  ['minCompactionLagMs', 'replacedMs'],
+  ['deleteRetentionMs', 'tombstonesMs'],
+] as const;
+
+const limitText = (limit: number): string => (Number.isFinite(limit) ? `${limit}` : '-1');
 
 const promisesWith = (defaults: Configs, own: Configs): Promises =>
   promisesOf(new Map(Object.entries({ ...defaults, ...own })));
@@ -37,16 +40,31 @@ export function restoredConfigs(facts: Facts, topic: SelectedTopic): RestoredCon
   const saved = originalConfigs(topic.backup, around?.before ?? around?.after ?? manifest, cluster);
   const states = [inCluster(saved), ...(options.revives ? [] : laterPromises(facts, topic))];
   const original: Record<string, string> = { ...saved };
-  for (const [key, limit] of Object.entries(LIMITS)) {
+  for (const [name, limit] of LIMITS) {
+    const { key } = topicLogSettings[name];
     const longest = Math.max(...states.map((state) => state[limit]));
     if (longest === states[0]![limit]) continue;
     delete original[key];
-    if (inCluster(original)[limit] !== longest)
-      original[key] = Number.isFinite(longest) ? `${longest}` : '-1';
+    // The restore of a cluster may change its defaults.
+    if (options.topic === undefined || inCluster(original)[limit] !== longest)
+      original[key] = limitText(longest);
   }
   const configs = withGivenConfigs(original, options.configs);
   const loss = states.map((state) => retentionLoss(state, inCluster(configs))).findLast(Boolean);
   return { original, configs, loss: loss && `topic ${topic.name} ${loss}` };
+}
+
+/** The dynamic settings of all brokers, without a default retention that has become longer. */
+export function restoredSettings({ selection: { manifest }, newest }: Facts): Configs {
+  const settings: Record<string, string> = { ...manifest.settings };
+  if (newest === undefined) return settings;
+  const [was, is] = [manifest, newest].map((each) => promisesWith(each.topicDefaults, {}));
+  for (const [name, limit] of LIMITS) {
+    const { key } = topicLogDefaultSettings[name];
+    if (is![limit] > was![limit] && (key in settings || key in newest.settings))
+      settings[key] = limitText(is![limit]);
+  }
+  return settings;
 }
 
 /** What the topic has kept after its backup: in the newest one, and in this cluster. */

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { createBackup } from '../../../../src/backup/create.ts';
 import { saltPassword } from '../../../../src/codec/scram.ts';
 import { nodeCaller } from '../../../../src/model/caller.ts';
 import { aclsOf } from '../../../../src/model/grants.ts';
@@ -10,6 +11,7 @@ import {
 import { anotherClient } from '../../../support/client-world.ts';
 import { passwordOf } from '../../../support/secured-world.ts';
 import { type BackupWorld, backupWorld } from '../backup-world.ts';
+import { startFollower, twoSites } from '../standby/two-sites.ts';
 
 const WRITERS = ['shop', 'dismissed', 'revoked'];
 const auth = passwordOf('root');
@@ -141,25 +143,53 @@ async function backedUpWith(...files: FirstAccess[]) {
   return { world, root, other: await world.another({ seed: 2 }) };
 }
 
-test.each([1, 2])(
-  'what an edit with revision %i took away after the backup stays away',
-  async (revision) => {
-    const { other } = await backedUpWith(FILE);
-    const root = await startWith(other, { ...EDITED, revision });
-    await other.restore({ auth });
-    expect(await whoWrites(other)).toEqual([false, false, false, true]);
-    expect((await other.run(root.listUsers())).map(({ name }) => name)).not.toContain('dismissed');
-    expect(await other.run(root.listAcls({ permission: 'deny' }))).toEqual(aclsOf(DENIAL));
-    for (const subject of ['user dismissed', 'User:revoked'])
-      expect(other.warnings).toContainEqual(expect.stringMatching(`${subject}.*--revive`));
-  },
-);
+test('what a higher revision took away after the backup stays away', async () => {
+  const { other } = await backedUpWith(FILE);
+  const root = await startWith(other, { ...EDITED, revision: 2 });
+  await other.restore({ auth });
+  expect(await whoWrites(other)).toEqual([false, false, false, true]);
+  expect((await other.run(root.listUsers())).map(({ name }) => name)).not.toContain('dismissed');
+  expect(await other.run(root.listAcls({ permission: 'deny' }))).toEqual(aclsOf(DENIAL));
+  for (const subject of ['user dismissed', 'User:revoked'])
+    expect(other.warnings).toContainEqual(expect.stringMatching(`${subject}.*--revive`));
+});
+
+test('an unknown file of the same revision needs a confirmation, and then the backup wins', async () => {
+  const { other } = await backedUpWith(EDITED);
+  await startWith(other, FILE);
+  await expect(other.restore({ auth })).rejects.toThrow(/raise its revision above 1.*--yes/);
+  await other.restore({ auth, force: true });
+  expect(await whoWrites(other)).toEqual([false, false, false, true]);
+});
 
 test('what an edit took away after the backup comes back on request', async () => {
   const { other } = await backedUpWith(FILE);
   await startWith(other, EDITED);
   await other.restore({ auth, revives: true });
   expect(await whoWrites(other)).toEqual([true, true, true, false]);
+});
+
+test('a promotion does not open an excluded topic to a user who is denied it', async () => {
+  const { original, standby } = await twoSites();
+  await original.cluster.addTopic('t');
+  const grants = [
+    { user: 'shop', consumer: '*' },
+    { user: 'shop', consumer: 't', deny: true },
+  ];
+  const file = { ...FILE, grants: [FILE.grants[0], ...grants] };
+  for (const site of [original, standby]) await startWith(site, file);
+  const [ofOriginal, ofStandby] = [
+    await anotherClient(original, { auth }),
+    await anotherClient(standby, { auth }),
+  ];
+  await original.backUp({ auth });
+  const follower = startFollower(standby, ofStandby);
+  await follower.next();
+  follower.abort();
+  await standby.run(follower.ended);
+  await original.run(createBackup({ ...original.depsOf(ofOriginal), excluded: ['t'] }));
+  await expect(standby.restore({ auth })).rejects.toThrow(/User:shop could read t.standby.*--yes/);
+  await standby.restore({ auth, force: true });
 });
 
 test('a file from before an edit revives nothing', async () => {
@@ -176,7 +206,7 @@ test('an edited file revives nothing that a command has taken away', async () =>
   await world.run(root.deleteUser('dismissed'));
   await world.backUp({ auth });
   await startWith(other, { ...FILE, grants: [...FILE.grants, DENIAL] });
-  await other.restore({ auth });
+  await other.restore({ auth, force: true });
   expect(await whoWrites(other)).toEqual([false, false, false, true]);
 });
 

@@ -64,6 +64,18 @@ test('a topic goes on inheriting a default that its cluster has raised', async (
   expect(await settingOf(world)).toMatchObject({ value: MONTH, source: 'cluster' });
 });
 
+test('an older backup brings back no default that has become longer', async () => {
+  const world = await backupWorld();
+  await world.run(world.admin.alterBrokerConfigs({ set: { 'log.retention.ms': DAY } }));
+  const { backup } = await backedUp({}, world);
+  await world.run(world.admin.alterBrokerConfigs({ unset: ['log.retention.ms'] }));
+  await world.backUp();
+  const other = await world.another();
+  const { plan } = await other.restore({ backup });
+  expect(plan.settings['log.retention.ms']).toBe('604800000');
+  expect((await settingOf(other)).value).toBe('604800000');
+});
+
 test('a promotion of an older backup gets the longer retention', async () => {
   const { original, standby, follow } = await twoSites();
   const { backup } = await backedUp({ 'retention.ms': DAY }, original);

@@ -379,6 +379,7 @@ class Client implements api.Client {
           };
           return new Consumer(consuming, this.#env, {
             ...events,
+            isReplay: true,
             isMerged,
             isClientClosed: () => this.#isClosed,
             ...this.#consumerDeps(onClosed),

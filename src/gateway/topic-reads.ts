@@ -5,6 +5,7 @@ import { isTransient } from '../client/keys/keyed-topic.ts';
 import { noPartition } from '../client/producer/partitioner.ts';
 import { secondsMistake } from '../codec/schedule-input.ts';
 import type { Timer } from '../env/ports.ts';
+import { movedText } from '../model/cutover.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { WATCHED_CURSORS_LEVEL } from '../model/features.ts';
 import type { TopicPartition } from '../model/ids.ts';
@@ -59,6 +60,9 @@ export class TopicReads {
     const limit = bound('limit', request.limit, USUAL_LIMIT, MAX_RECORDS);
     const waitMs = bound('wait_ms', request.waitMs, 0, MAX_WAIT_MS);
     const start = await startOf(call, request, given);
+    const copy = node.movedTo(request.topic);
+    if (copy !== undefined && (await isAtEnd(call, start)))
+      throw new ApiError(Errors.POLICY_VIOLATION, movedText(request.topic, copy));
     const fields = {
       node: node.nodeId,
       topic: hashOf(start.topic.topicId),

@@ -254,6 +254,8 @@ const describeTopic = (topic: TopicView): messages.TopicDescription => ({
   internal: topic.isInternal,
   keyIndex: topic.keyIndex,
   isProtected: topic.isProtected,
+  movedTo: topic.movedTo,
+  copyOf: topic.copyOf,
   compressionType: topic.compressionType,
   restore: topic.restore,
   partitions: topic.partitions.map((partition, index) => {

@@ -7,6 +7,10 @@ export const COPY_CUTOVER = 'copy.cutover';
 export const closesStore = (allowedWrites: string | undefined): boolean =>
   allowedWrites === 'none' || allowedWrites === 'erasures';
 
+/** Why a reader that wants the present state of a store is refused. */
+export const movedText = (store: string, copy: string): string =>
+  `event store ${store} has moved to ${copy}, so its events are out of date; use ${copy}. To see the old events, use a consumer with \`until: 'end'\` (--until-end). To go back to it, set allowed.writes=appends`;
+
 /** Where a copy took the place of its source. Both have the same events before these offsets. */
 export interface Cutover {
   /** By partition of the source; 0 for one without events. */

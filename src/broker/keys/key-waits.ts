@@ -8,6 +8,7 @@ import { STATE_STEPS } from '../../model/state-steps.ts';
 import type { LeaderRole } from '../../replication/leader-role.ts';
 import type { KeyRead } from '../../rpc/generated/varve/v1/key.ts';
 import { type KeyDeps, KeyedPartition } from './keyed-partition.ts';
+import { hasForeignAfter } from './read-key.ts';
 
 const MAX_WAIT_MS = 30_000;
 
@@ -64,6 +65,8 @@ export class KeyWaits {
 
   async #wait(read: KeyRead, waitMs: number, over: Promise<true>, end: () => void): Promise<void> {
     const keyed = new KeyedPartition(this.#deps, read, [read.key], waitMs);
+    keyed.requireCurrent();
+    if (hasForeignAfter(keyed, read)) return;
     const waits = this.#waitsOf(keyed.partition.leader!).add(end);
     try {
       while (!(await this.#waitOnce(keyed, read, over))) {

@@ -5,6 +5,8 @@ import { hasFlag, offsetOf, type Pointer, TOMBSTONE } from '../../log/derived/ke
 import type { KeyTables } from '../../log/derived/keys/key-tables.ts';
 import { INCOMPLETE_COPY } from '../../log/write/allowed-writes.ts';
 import { topicByName } from '../../metadata/image.ts';
+import { cutoverOf, movedTo } from '../../metadata/store-copies.ts';
+import { movedText } from '../../model/cutover.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { NO_LEADER_EPOCH, type Offset, offsetAfter, partitionName } from '../../model/ids.ts';
 import { errorOf, type Refusal, refuse } from '../../model/refusal.ts';
@@ -100,6 +102,22 @@ export class KeyedPartition {
       this.#partitionCount,
     );
     if (misplaced !== null) throw errorOf(misplaced);
+  }
+
+  /** A store that has moved lacks the events and the erasures of its copy. */
+  requireCurrent(): void {
+    const { image } = this.#deps.replicas;
+    const { topicId, topicPartition } = this.partition;
+    const copy = movedTo(image, image.topics.get(topicId));
+    if (copy) throw new ApiError(Errors.POLICY_VIOLATION, movedText(topicPartition.topic, copy));
+  }
+
+  /** Whether no event has had this version. Only a confirmed leader knows that for sure. */
+  isForeign(version: number): boolean {
+    const { topicId, log } = this.partition;
+    const cutover = cutoverOf(this.#deps.replicas.image.topics.get(topicId));
+    const sourceEnds = typeof cutover === 'object' ? cutover.sourceEnds : [];
+    return version >= log.logEndOffset || sourceEnds.some((end) => version < end);
   }
 
   get name(): string {

@@ -44,13 +44,23 @@ export async function readKey(deps: ReadDeps, read: KeyRead): Promise<ReadResult
     );
   }
   const keyed = new KeyedPartition(deps, read, [read.key], TIMEOUT_MS);
+  keyed.requireCurrent();
   if (!read.stale) await keyed.confirm();
+  if (read.stale && hasForeignAfter(keyed, read)) await keyed.confirm();
+  if (hasForeignAfter(keyed, read))
+    throw new ApiError(
+      Errors.OFFSET_OUT_OF_RANGE,
+      `\`after\` is ${after}, which is no version of ${keyed.name}, as the store was copied, restored or made anew; discard what came from the key's events, and read it without \`after\``,
+    );
   if (keyed.isLookup) return announced(await lookUp(keyed, deps, read), read);
   for (;;) {
     const result = await readOnce(keyed, await keyed.tables(), deps, read);
     if (result !== undefined) return announced(result, read);
   }
 }
+
+export const hasForeignAfter = (keyed: KeyedPartition, { checkAfter, after }: KeyRead): boolean =>
+  checkAfter === true && after !== undefined && keyed.isForeign(after);
 
 /** Leaves out the records if they are more than the client wants without an announcement. */
 function announced(result: ReadResult, { announceAboveBytes }: KeyRead): ReadResult {

@@ -23,6 +23,7 @@ import {
 import { lossOfInternalTopic } from '../../metadata/internal-topics.ts';
 import { isMoving, type ReplicaStates, replicaStates } from '../../metadata/partition-health.ts';
 import { queueOfRedriveTopic } from '../../metadata/queues.ts';
+import { movedTo, sourceOf } from '../../metadata/store-copies.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import { unconfirmed } from '../../model/confirmation.ts';
 import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
@@ -63,6 +64,8 @@ export interface TopicView {
   readonly keyIndex: string | undefined;
   /** Only of a store or table, for the same reason. */
   readonly isProtected?: boolean | undefined;
+  readonly movedTo?: string | undefined;
+  readonly copyOf?: string | undefined;
   readonly compressionType: string | undefined;
   /** It parses the topic's settings, which is too slow for a list of all topics. */
   maxBatchBytes(): number;
@@ -336,6 +339,8 @@ const viewOf = (image: MetadataImage, topic: TopicImage, defaults: TopicLogConfi
   keyIndex: topic.configs.get('key.index'),
   ...(hasVersions(topic.configs) && {
     isProtected: topic.configs.get('deletion.protection') === 'true',
+    movedTo: movedTo(image, topic),
+    copyOf: sourceOf(image, topic)?.name,
   }),
   compressionType: activeCompression(topic.configs),
   maxBatchBytes() {

@@ -103,11 +103,15 @@ export function addEvents(program: Command, context: CommandContext): void {
         client.eventStore(topic).erase(key, { ...write, ifFinished: options.ifFinished ?? true }),
       );
     }
-    let count = 0;
+    let lost = 'all events';
     await withKeyedTopic(place, options, context, async (client) => {
-      for await (const _ of client.eventStore(topic).read(key, { signal: context.signal })) count++;
+      const { signal } = context;
+      // A store that has moved may take erasures, but cannot be read by key.
+      if ((await client.admin().describeTopic(topic, { signal })).movedTo) return;
+      let count = 0;
+      for await (const _ of client.eventStore(topic).read(key, { signal })) count++;
+      lost = count === 1 ? '1 event' : `${count} events`;
     });
-    const lost = count === 1 ? '1 event' : `${count} events`;
     throw new CommandError(
       ExitCode.refused,
       `this erases ${lost} of key ${JSON.stringify(key)} in ${topic} for good; add --yes to do it`,

@@ -67,7 +67,10 @@ export function addReplay(program: Command, context: CommandContext): void {
         for await (const _ of end) break;
         await end.close();
       }
+      const { movedTo } = await client.admin().describeTopic(topic, { signal: context.signal });
       const records = client.replay(topic, {
+        // A store that has moved refuses readers without an end.
+        ...(options.untilEnd && movedTo !== undefined && { until: 'end' }),
         from: saved?.checkpoint ?? from,
         onIncomplete: options.onIncomplete,
         signal: context.signal,

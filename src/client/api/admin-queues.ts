@@ -16,9 +16,10 @@ export interface QueueSpec {
   /** The topics whose records are the jobs. They must exist. */
   readonly topics: readonly string[];
   /**
-   * Where the queue begins in the topics that are new to it. Without it, that is the first record,
-   * or the end of the copied events in the copy of an event store that the queue has read. A new
-   * queue begins at the offsets of the consumer group of its name, which must have no members.
+   * Where the queue begins in the topics that are new to it. Without it, that is the first record.
+   * In the copy of an event store that the queue has read, it continues after the copied events,
+   * unless this is `earliest`. Without it, a new queue begins at the offsets of the consumer group
+   * of its name, which must have no members.
    */
   readonly from?: StartPosition;
   /** With `'key'` a job begins only when the previous one of its key and partition is finished. */
@@ -103,7 +104,7 @@ export interface KeyBacklog {
 export interface QueueChanges {
   /** The topics that the queue is to read, too. */
   readonly addTopics?: readonly string[];
-  /** Where it begins in those; see `QueueSpec.from`. */
+  /** Where it begins in those; see `QueueSpec.from`. Here any position also applies to a copy. */
   readonly from?: StartPosition;
   /** The topics that it is to read no more. The call fails if they have unfinished jobs. */
   readonly removeTopics?: readonly string[];

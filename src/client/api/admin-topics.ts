@@ -107,6 +107,10 @@ export interface TopicDescription {
   readonly keyIndex?: string | undefined;
   /** Of an event store or table: whether it has `deletion.protection`. */
   readonly isProtected?: boolean | undefined;
+  /** Of a closed event store: its finished copy, which has taken its place. */
+  readonly movedTo?: string | undefined;
+  /** Of a copy of an event store: the store that it was copied from, if that exists. */
+  readonly copyOf?: string | undefined;
   /**
    * Set if the topic was restored from a backup, or imported from Kafka. It has the records of each origin before those
    * `ends`, by partition.

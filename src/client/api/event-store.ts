@@ -35,7 +35,7 @@ export interface AppendedMany<K> extends Written {
 
 /** The options that `read` and `subscribe` of an event store share. */
 export interface StartOptions {
-  /** Only events after this version; all by default. */
+  /** Only events after this version; all by default. One that the store cannot have had fails with `OFFSET_OUT_OF_RANGE`. */
   readonly after?: Version | undefined;
   /** Ends the loop with the signal's reason. */
   readonly signal?: AbortSignal;

@@ -25,6 +25,8 @@ export interface TopicMetadata {
   readonly compressionType: string | undefined;
   /** Undefined if the node does not tell it. */
   readonly maxBatchBytes?: number | undefined;
+  readonly movedTo?: string | undefined;
+  readonly copyOf?: string | undefined;
   /** By index. */
   readonly partitions: readonly PartitionLeader[];
   /** Monotonic time in ms of the request. Later changes may be missing. */
@@ -270,6 +272,8 @@ export class ClusterMetadata {
       keyIndex,
       compressionType,
       maxBatchBytes,
+      movedTo: topic.movedTo,
+      copyOf: topic.copyOf,
       partitions,
       askedMs,
     });

@@ -1,4 +1,5 @@
 import { delay, orAbort } from '../../env/abortable.ts';
+import { movedText } from '../../model/cutover.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { CloseOptions } from '../api/calls.ts';
 import type * as api from '../api/consumer.ts';
@@ -41,6 +42,8 @@ export interface ConsumerDeps extends FetcherDeps {
   readonly onWaiting?: () => Promise<void> | undefined;
   /** Called when a loop ends with a read error. */
   readonly onFailed?: (error: unknown) => void;
+  /** The records make up one history, so no event may come twice. */
+  readonly isReplay?: boolean;
   /** An empty table to use, for an owner that inspects the readers. */
   readonly readers?: ReaderTable;
 }
@@ -83,7 +86,11 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     const { metadata } = deps;
     const { subscription } = this.#settings;
     this.#stops = [
-      metadata.onChange(() => this.#adoptNewPartitions()),
+      metadata.onChange(() => {
+        this.#adoptNewPartitions();
+        const refusal = this.#fetcher && this.#refusalOfCopies();
+        if (refusal) this.#fetcher!.fail(this.#readers.all[0]!, refusal);
+      }),
       metadata.keepFresh(() => subscription.keys()),
       deps.onClosed,
     ];
@@ -244,6 +251,8 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     // Meanwhile the loop may have been left, or the consumer closed.
     if (this.#closed || !this.#isIterating) return false;
     if (this.#fetcher === undefined) {
+      const refusal = this.#refusalOfCopies();
+      if (refusal) throw refusal;
       this.#fetcher = new Fetcher(this.#settings, this.#env, this.#deps, this.#readers);
       if (this.#late.length > 0) void this.#placeLate(this.#fetcher);
     }
@@ -258,6 +267,21 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     }
     await orAbort(this.#fetcher.buffer.whenArrived(), signal);
     return !this.#closed && this.#isIterating;
+  }
+
+  /** A store that has moved would seem idle for ever. With its copy, it gives each event twice. */
+  #refusalOfCopies(): VarveError | undefined {
+    const { subscription, untilEnd } = this.#settings;
+    for (const name of subscription.keys()) {
+      const { movedTo, copyOf } = this.#deps.metadata.topic(name) ?? {};
+      if (movedTo !== undefined && !untilEnd && !subscription.has(movedTo))
+        return new VarveError('POLICY_VIOLATION', movedText(name, movedTo));
+      if (copyOf !== undefined && this.#deps.isReplay && subscription.has(copyOf))
+        return argumentError(
+          `${name} is a copy of ${copyOf}, so a replay or projection of both would get its events twice; read only ${name}`,
+        );
+    }
+    return undefined;
   }
 
   #end(): void {

@@ -102,7 +102,8 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     let left = optional('limit', options.limit) ?? Number.POSITIVE_INFINITY;
     let first: Page | undefined;
     while (left > 0) {
-      const query = { after, before, backwards, stale, limit: Math.min(left, PAGE_EVENTS) };
+      const limit = Math.min(left, PAGE_EVENTS);
+      const query = { after, before, backwards, stale, limit, checkAfter: first === undefined };
       const page = await this.#topic.page(encoded, query, options);
       first ??= page;
       if (page.erasedVersion !== first.erasedVersion)
@@ -128,9 +129,9 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     const encoded = this.#topic.codec.key(key);
     const cutShort = loopGuard();
     let after = afterOf(options);
-    for (let hasEvents = after !== undefined; ; ) {
+    for (let hasEvents = after !== undefined, checkAfter = true; ; checkAfter = false) {
       // A stale response can only lack the newest events, and the next poll brings them.
-      const query = { after, stale: true, maxWaitMs: POLLS.waitMs };
+      const query = { after, stale: true, maxWaitMs: POLLS.waitMs, checkAfter };
       const page = await this.#topic.poll(encoded, query, options.signal);
       if (page === undefined) return cutShort();
       const { erasedVersion = -1 } = page;

@@ -33,6 +33,7 @@ export type Query = Partial<
     | 'maxWaitMs'
     | 'appendId'
     | 'announceAboveBytes'
+    | 'checkAfter'
   >
 >;
 
@@ -104,7 +105,7 @@ export class KeyedTopic {
     const { topicId, partitionCount } = this.#opened ?? (await this.open(deadline));
     const { partition = partitionForKey(key.bytes, partitionCount) } = query;
     const { after, before, backwards = false, limit = 0, stale = false } = query;
-    const { maxWaitMs = 0, appendId = '', announceAboveBytes } = query;
+    const { maxWaitMs = 0, appendId = '', announceAboveBytes, checkAfter } = query;
     const item = {
       correlationId: 0,
       topic: this.name,
@@ -119,6 +120,7 @@ export class KeyedTopic {
       maxWaitMs,
       appendId,
       announceAboveBytes,
+      checkAfter,
     };
     const call = { item, bytes: this.checkSize(ITEM_BYTES + key.bytes.length), isInDoubt: false };
     const response = await this.client.router.call(maxWaitMs > 0 ? POLLS : READS, call, deadline);

@@ -160,7 +160,11 @@ export class Replay<K, V> implements api.Replay<K, V> {
         onClosed: () => this.#closed(),
       },
     );
-    this.#consumer.done.then(this.#done.resolve, this.#done.reject);
+    this.#consumer.done.then(() => {
+      // A consumer with an end stops there, and does not wait.
+      if (!this.#isClosed) this.#checkCaughtUp();
+      this.#done.resolve();
+    }, this.#done.reject);
   }
 
   get caughtUp(): Promise<Checkpoint> {

@@ -86,6 +86,10 @@ export async function serve(client: Client, version: Version, deps: ServiceDeps)
       );
     }
   };
+  const projecting = projection.done.catch((error) => {
+    if (!`${error}`.includes(`${store} has moved`)) throw error;
+    company.count('projections refused on a moved store');
+  });
   deps.onReady();
-  await Promise.all([working, consuming, projection.done, write()]);
+  await Promise.all([working, consuming, projecting, write()]);
 }

@@ -40,13 +40,15 @@ test('a queue leaves an open store after a warning, never during its copy, and t
   expect((await run(apply(admin, file, true))).warnings).toEqual([]);
 });
 
-test.each(['earliest', 'latest'])('the plan warns of from: %s in a copy', async (from) => {
-  const { run, admin, copy } = await copyWorld();
+test.each([
+  ['earliest', [expect.stringContaining('may repeat or miss events')]],
+  ['latest', []],
+])('the plan warns of from: %s in a copy only if it applies', async (from, warnings) => {
+  const { run, admin, append, copy } = await copyWorld();
+  await append('a', 'x1');
   await copy('a', 'b');
   const file = `topics: { n: }\nqueues: { q: { topics: [b, n], from: ${from} } }`;
-  expect((await run(apply(admin, file, false, 0))).warnings).toEqual([
-    expect.stringContaining('may repeat or miss events'),
-  ]);
+  expect((await run(apply(admin, file, false, 0))).warnings).toEqual(warnings);
   expect((await run(admin.describeQueue('q'))).topics).not.toContain('b');
 });
 

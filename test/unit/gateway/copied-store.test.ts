@@ -45,3 +45,11 @@ test('Take continues in the copy, and needs no right on a removed source', async
   await append('b', '4');
   expect(await read('take')).toEqual(['4']);
 });
+
+test('Read of a store that has moved fails for a key, and otherwise at the end', async () => {
+  const { ask } = await world();
+  const fields = { user: 'app', topic: 'a' };
+  await expect(ask('read', { ...fields, key: bytes('k') })).rejects.toThrow('has moved to b');
+  const { cursor } = await ask('read', fields);
+  await expect(ask('read', { ...fields, cursor })).rejects.toThrow('has moved to b');
+});

@@ -208,6 +208,8 @@ export interface TopicDescription {
   readonly keyIndex?: string | undefined;
   readonly compressionType?: string | undefined;
   readonly isProtected?: boolean | undefined;
+  readonly movedTo?: string | undefined;
+  readonly copyOf?: string | undefined;
   readonly maxBatchBytes?: number | undefined;
   readonly restore?: TopicRestore | undefined;
 }

@@ -97,6 +97,7 @@ export interface KeyRead {
   readonly maxWaitMs: number;
   readonly appendId: string;
   readonly announceAboveBytes?: number | undefined;
+  readonly checkAfter?: boolean | undefined;
 }
 
 export interface ReadKeyResponse {

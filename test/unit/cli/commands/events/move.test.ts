@@ -84,6 +84,19 @@ test('a copy has the order, times, headers and ids of each key, and takes the pl
   });
 });
 
+test('the commands still read a store that has moved to its end, and erase in it', async () => {
+  await run('events create left');
+  await storeOf('left').append('k', ['a'], any);
+  await run('events copy left left-2');
+  for (const command of ['consume', 'replay'])
+    expect(await run(`${command} left --until-end`)).toMatchObject({
+      code: 0,
+      stdout: expect.stringMatching(/a\n$/),
+    });
+  expect((await run('replay left')).stderr).toContain('has moved to left-2');
+  expect((await run('events erase left k')).stderr).toContain('erases all events of key');
+});
+
 test('no erased event arrives, and a marker between two runs hides those that have', async () => {
   await filled('people', 1);
   await storeOf('people').erase('k1');

@@ -19,6 +19,8 @@ export interface SimulatedTopic {
   readonly expiry: Expiry;
   /** Records get the time of the append. */
   readonly hasAppendTime: boolean;
+  /** Its name gets another number of partitions while producers run. */
+  readonly isRepartitioned?: boolean;
 }
 
 export interface Send {

@@ -74,7 +74,14 @@ export function lasting(name: string, random: SimulatedRandom, kind: Kind): Last
   const { durability = 'durable', expiry = 'never', hasAppendTime = false, changes = [] } = kind;
   const segmentBytes = random.chance(0.7) || expiry !== 'never' ? SMALL_SEGMENT_BYTES : 2 ** 30;
   return {
-    topic: { key: name, name, durability, expiry, hasAppendTime },
+    topic: {
+      key: name,
+      name,
+      durability,
+      expiry,
+      hasAppendTime,
+      isRepartitioned: changes.includes('partitions'),
+    },
     partitionCount: random.between(1, 2),
     changes,
     configs: new Map(

@@ -61,6 +61,7 @@ export async function churn(name: string, scene: Scene, client: Client): Promise
       durability: 'durable',
       expiry: 'never',
       hasAppendTime: false,
+      isRepartitioned: true,
     };
     const owner = new TopicOwner(topic, scene, client);
     await owner.create(random.between(1, 3), new Map([['segment.bytes', '16384']]));

@@ -12,6 +12,8 @@ function orderInLog(history: History, log: FinalLog): string[] {
   const problems: string[] = [];
   const places = new Map<number, number>();
   const newest = new Map<string, number>();
+  // Records that are routed again come from several partitions, and keep the order of their keys.
+  const isRepartitioned = history.topics.get(log.topic)?.isRepartitioned;
   for (const { sendId, offset } of log.reads) {
     const send = history.sends[sendId];
     if (send === undefined || send.isPlain) continue;
@@ -22,13 +24,14 @@ function orderInLog(history: History, log: FinalLog): string[] {
     }
     places.set(sendId, offset);
     // Numbers of sends rise with time.
-    const previous = newest.get(send.producer) ?? -1;
+    const line = isRepartitioned ? `${send.producer} ${send.recordKey ?? sendId}` : send.producer;
+    const previous = newest.get(line) ?? -1;
     if (previous > sendId) {
       problems.push(
         `${send.producer} sent record ${sendId} before ${previous}, but in ${partitionOf(log)} it stands behind it, at ${offset}`,
       );
     }
-    newest.set(send.producer, Math.max(previous, sendId));
+    newest.set(line, Math.max(previous, sendId));
   }
   return problems;
 }

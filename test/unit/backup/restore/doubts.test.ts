@@ -203,8 +203,8 @@ test('losses that look like retention are named, too, and so is a later setting'
   const other = await world.another();
   await other.restore({ isDryRun: true });
   expect(other.warnings).toEqual([expect.stringContaining('probably by retention: t (3)')]);
-  await world.run(world.admin.alterConfigs([{ name: 't', set: { 'retention.ms': '-1' } }]));
+  await world.run(world.admin.alterConfigs([{ name: 't', set: { 'segment.ms': '1d' } }]));
   await world.run(world.admin.deleteTopic('t'));
   await world.restore({ topic: 't', isDryRun: true });
-  expect(world.warnings.join()).toMatch(/another retention.ms.*2 records.*other backups 1 more/);
+  expect(world.warnings.join()).toMatch(/another segment.ms.*2 records.*other backups 1 more/);
 });

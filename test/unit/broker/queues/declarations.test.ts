@@ -19,7 +19,7 @@ test('an old instance that restarts during a deploy drops no job of the new vers
   const { seen } = work();
   await pass(500);
   expect(seen).toEqual(['refund#1']);
-  expect(warnings()).toEqual([]);
+  expect(warnings()).toEqual([expect.stringContaining('keeps the jobs of its other filter')]);
   expect(await declare({ ...only('charge'), force: true })).toMatchObject(only('charge'));
 });
 

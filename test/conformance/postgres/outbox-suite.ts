@@ -124,6 +124,11 @@ export const outboxSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
     'a pool is refused in place of a transaction': ({ pool, addToOutbox }) =>
       rejects(addToOutbox(pool, { topic: 't', key: 'k', value: 1 }), /transaction block/),
 
+    'a value that JSON would empty is refused': ({ addToOutbox }) =>
+      rejects(addToOutbox({ query: () => {} }, { topic: 't', key: 'k', value: new Set([1]) }), {
+        code: 'SERIALIZATION_FAILED',
+      }),
+
     'a row that commits after a later one is sent, and one that rolls back is not': async (
       world,
     ) => {

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Client } from 'varve/client';
+import { type Client, json } from 'varve/client';
 
 /** A pool or a connection of `pg`. */
 export interface Sql {
@@ -42,7 +42,8 @@ export async function addToOutbox(
   // The insert takes this lock anyway. Unlike the insert, it fails outside a transaction.
   await tx.query('LOCK outbox IN ROW EXCLUSIVE MODE');
   const insert = 'INSERT INTO outbox (topic, key, value) VALUES ($1, $2, $3)';
-  await tx.query(insert, [topic, key, JSON.stringify(value)]);
+  // Unlike `JSON.stringify`, this refuses what would not read back, such as a Map or NaN.
+  await tx.query(insert, [topic, key, new TextDecoder().decode(json().serialize(value))]);
 }
 
 /** The lease only saves work. The ids make it harmless if two relays run at once. */

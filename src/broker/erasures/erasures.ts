@@ -1,6 +1,7 @@
 import { nextTurn } from '../../env/abortable.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
 import { offsetOf, pointerTo } from '../../log/derived/keys/entries.ts';
+import { filteredTables } from '../../metadata/filtered-tables.ts';
 import {
   activeStandby,
   type MetadataImage,
@@ -90,8 +91,12 @@ export class Erasures {
   /** The offsets of the copies whose events were erased before the call. */
   async ofCopies(copies: readonly Copy[]): Promise<number[]> {
     const { image } = this.#deps.replicas;
+    // Nothing would replace their dead letters. Such a queue is older than its table or than 0.6.0.
+    const spared = [...image.queues.values()].flatMap((queue) => filteredTables(image, queue));
     const requests = Map.groupBy(
-      copies.flatMap((copy) => sourcesOf(image, copy.origin).map((source) => ({ copy, source }))),
+      copies
+        .filter(({ origin }) => !spared.includes(origin.topic))
+        .flatMap((copy) => sourcesOf(image, copy.origin).map((source) => ({ copy, source }))),
       ({ copy, source }) => `${source.store.topicId}/${copy.origin.partition}`,
     );
     const erased: number[] = [];

@@ -388,6 +388,34 @@ test('once a tombstone is gone, its dead letter stays, and that of the value doe
   expect(letters.map(({ value }) => value && `${value}`)).toEqual([null, '"newest"']);
 });
 
+const PAID = { filter: { headers: { status: ['paid'] } } };
+
+test('a queue on a table cannot filter by headers', async () => {
+  const { run, admin, failure } = await withDeadValues();
+  for (const call of [
+    () => admin.createQueue('r', { topics: ['users'], ...PAID }),
+    () => admin.alterQueue('q', PAID, { force: true }),
+  ])
+    expect((await failure(call())).message).toContain('cannot filter table users by headers');
+  await run(admin.createQueue('r', { topics: ['users'], filter: { key: ['a'] } }));
+});
+
+test('a queue that has such a filter keeps the dead letters of replaced values', async () => {
+  const world = await withDeadValues();
+  const { run, admin, table } = world;
+  await run(admin.createTopic({ name: 'later' }));
+  await run(admin.createQueue('r', { topics: ['later'], ...PAID }));
+  await run(admin.deleteTopic('later', { purge: true }));
+  await run(admin.createTable('later'));
+  await run(admin.alterQueue('q', { addTopics: ['later'] }));
+  const later = world.client.table('later', { value: 'json' });
+  await run(later.put('a', 'paid'));
+  await world.rejectAll();
+  await run(Promise.all([later.put('a', 'shipped'), table.put('a', 'other')]));
+  await world.passDeadline();
+  expect(await world.letters()).toEqual(['newest', 'paid']);
+});
+
 test('the purge of a table waits until its deleted values have left the dead letters', async () => {
   const world = await withDeadValues();
   await world.run(world.table.delete('a'));

@@ -8,6 +8,7 @@ import { readYaml } from '../../config/settings-file.ts';
 import { checkAcl } from '../../controller/access/acls.ts';
 import { problemOfUserName } from '../../controller/access/users.ts';
 import { FileError, type FileSystem, type Timers } from '../../env/ports.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
 import { type Acl, aclText } from '../../model/acl.ts';
 import { ApiError } from '../../model/errors.ts';
 import { aclsOf, type Grant } from '../../model/grants.ts';
@@ -112,17 +113,21 @@ export function checkFirstAccess(
 
 /**
  * The metadata store it, so a guess of a password costs as much as with a verifier. The digest is
- * the same in all clusters, so that a restore can tell an old file from an edited one.
+ * the same in all clusters, so that a restore can tell an old file from an edited one. Fingerprints
+ * keep the salt of the first ones, as a recovery gives the cluster another id.
  */
 export async function identityOf(
   { users, acls }: CheckedAccess,
-  clusterId: string,
+  { cluster, access }: MetadataImage,
   timers: Timers,
 ): Promise<Pick<AccessFileIdentity, 'digest' | 'fingerprints'>> {
+  const [first] = [access.fileContent, ...access.nodeFiles.values()].flatMap(
+    (file) => file?.users[0] ?? [],
+  );
+  const id = first?.fingerprint.split('.')[0] ?? cluster!.clusterId;
   const fingerprints: string[] = [];
   for (const [name, password] of users) {
-    const salt = `access.file ${clusterId} ${name}`;
-    fingerprints.push(slowHash(password, salt));
+    fingerprints.push(`${id}.${slowHash(password, `access.file ${id} ${name}`)}`);
     await new Promise<void>((resolve) => timers.nextTurn(resolve));
   }
   const sorted = users.toSorted(([a], [b]) => (a < b ? -1 : 1));

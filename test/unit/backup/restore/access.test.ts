@@ -119,7 +119,7 @@ async function startWith(world: BackupWorld, ...files: FirstAccess[]) {
   const { broker, image } = world.cluster.servers.node(1).server!;
   for (const given of files) {
     const file = checkFirstAccess(given, Error);
-    const own = await world.run(identityOf(file, image.cluster.clusterId, world.env.timers));
+    const own = await world.run(identityOf(file, image, world.env.timers));
     const users = file.users.map(([name, password]) => ({
       name,
       passwords: saltPassword(password, world.env.random),

@@ -4,6 +4,7 @@ import { allAcls } from '../../../../src/metadata/access.ts';
 import { nodeCaller } from '../../../../src/model/caller.ts';
 import { aclsOf } from '../../../../src/model/grants.ts';
 import { nodeId } from '../../../../src/model/ids.ts';
+import { checkFirstAccess, identityOf } from '../../../../src/server/security/access-file.ts';
 import { atLevel } from '../../../support/older-level.ts';
 import { ServerCluster } from '../../../support/server-cluster.ts';
 
@@ -60,6 +61,15 @@ test.each([1, 2])('an edit with revision %i undoes no other change', async (revi
   await start({ ...WITH_DAN, revision });
   expect(state()).toEqual(ONLY_DAN_ADDED);
   expect(passwordOf('ann')).toEqual(before);
+});
+
+test('the passwords of a file count as the same when a recovery has changed the id', async () => {
+  const { cluster } = await changedByCommands();
+  const { server, machine } = cluster.node(1);
+  const recovered = { ...server.image, cluster: { clusterId: 'another' } };
+  const file = checkFirstAccess(FIRST, Error);
+  const { fingerprints } = await cluster.run(identityOf(file, recovered, machine.env.timers));
+  expect(fingerprints).toEqual(recovered.access.fileContent.users.map((user) => user.fingerprint));
 });
 
 test('an edit changes a password, and removes users and rights', async () => {

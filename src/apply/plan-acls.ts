@@ -34,8 +34,11 @@ export function planAcls({ acls }: Declarations, state: ClusterState, pruned: Sc
     steps.push({ action: 'create-acl', at, name: acl.name, acl });
   }
   for (const acl of state.acls) {
-    if (!pruned.acl(acl) || wanted.has(aclKey(acl))) continue;
-    if (acl.permission === 'allow' && [state.caller, EVERY_USER].includes(acl.principal))
+    if (wanted.has(aclKey(acl))) continue;
+    if (!pruned.acl(acl)) {
+      if (acl.permission === 'allow' && pruned.name(acl.principal.replace(/^User:/, '')))
+        notes.add(`an ACL stays, as the prefixes do not cover what it is on: ${aclText(acl)}`);
+    } else if (acl.permission === 'allow' && [state.caller, EVERY_USER].includes(acl.principal))
       notes.add(`an ACL stays, as it is one of your own rights: ${aclText(acl)}`);
     else steps.push({ action: 'delete-acl', name: acl.name, acl });
   }

@@ -131,6 +131,14 @@ test('taking a right from a user is a warning, and widening it is not', async ()
   expect(await warningsOf(`{ user: w, consumer: t*, group: q }, ${producer}`)).toEqual([]);
 });
 
+test('a prune names the grants of its users that it cannot take back', async () => {
+  const { run, admin } = await queueWorld();
+  await run(admin.alterBrokerConfigs({ set: { 'access.mode': 'audit' } }));
+  await run(apply(admin, 'prefixes: shop.\nacls: [{ user: shop.w, topic: t, operation: Read }]'));
+  const { notes } = await run(apply(admin, 'prefixes: shop.\nacls: []', true));
+  expect(notes).toContainEqual(expect.stringMatching(/an ACL stays.*User:shop.w/));
+});
+
 test('moving jobs to another queue is a warning, and adding a queue is not', async () => {
   const { run, admin } = await queueWorld();
   const warningsOf = async (file: string) => (await run(apply(admin, file, false, 0))).warnings;

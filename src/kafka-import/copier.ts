@@ -4,6 +4,7 @@ import { pieceBytesOf } from '../backup/restore/carry-out.ts';
 import type { Transfer } from '../backup/transfer.ts';
 import { outcomesOf } from '../client/admin/failed-items.ts';
 import { Retry } from '../client/retry.ts';
+import { lengthOf } from '../controller/settings/node-files.ts';
 import { delay } from '../env/abortable.ts';
 import { SerialQueue } from '../env/concurrency.ts';
 import { liveTopic, type MetadataImage, type TopicImage } from '../metadata/image.ts';
@@ -150,7 +151,14 @@ export class Copier {
       const { configs, tombstoneMs } = all.get(name)!;
       topic.tombstoneMs = tombstoneMs;
       const had = closedTopic(image, topic).configs;
-      const changed = Object.entries(configs).filter(([key, value]) => had.get(key) !== value);
+      // An earlier run may have chosen the longer retention.
+      const isKept = (key: string, value: string): boolean =>
+        /^retention\.(ms|bytes)$/.test(key) &&
+        !Object.hasOwn(this.#configs, key) &&
+        lengthOf(had.get(key) ?? value) > lengthOf(value);
+      const changed = Object.entries(configs).filter(
+        ([key, value]) => had.get(key) !== value && !isKept(key, value),
+      );
       if (changed.length === 0) continue;
       await cluster.client.admin().alterConfigs([{ name, set: Object.fromEntries(changed) }], {
         ...cluster.limits,

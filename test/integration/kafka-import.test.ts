@@ -105,6 +105,15 @@ test('a run follows new records, partitions and settings through cut connections
   expect(await world.expectEqual()).toHaveLength(2);
 });
 
+test('a later run does not shorten the retention that an earlier one has chosen', async () => {
+  const world = await importWorld();
+  await world.send('a=1');
+  await world.copy('t --config retention.ms=-1');
+  expect(await world.run('t --finish --yes')).toMatchObject({ code: 0 });
+  const [{ entries }] = await world.client.admin().describeConfigs(['t']);
+  expect(entries).toContainEqual(expect.objectContaining({ name: 'retention.ms', value: '-1' }));
+});
+
 test('without a yes nothing opens', async () => {
   const world = await importWorld();
   const run = world.start('t --finish');

@@ -3,6 +3,7 @@ import { errorText } from '../../../client/error-text.ts';
 import { printable } from '../../../model/printable.ts';
 import { impactsOfFilling } from '../../../operations/queue-impact.ts';
 import { type Append, appendsOf, isMarker } from '../../../operations/stores/appends.ts';
+import { exposureOfCopy } from '../../../operations/stores/copy-exposure.ts';
 import {
   type CopyPlan,
   closeStore,
@@ -25,6 +26,7 @@ import { openInput, readChunks } from '../../input/input.ts';
 import { LineError } from '../../input/keyed-line.ts';
 import { isBlank, LineReader } from '../../input/line-reader.ts';
 import { formatCount, formatRate, Progress } from '../../output/progress.ts';
+import { confirm } from '../../warnings/confirm.ts';
 import { warnOfImpact } from '../../warnings/warn-of-impact.ts';
 
 interface TargetOptions extends AdminOptions {
@@ -102,6 +104,11 @@ export function copyEvents(
     if (plan.isDone) return await print(`${from} is copied to ${to} already`, { isDone: true });
     const intent = `copy ${from} (partitions: ${plan.old.topic.partitionCount}) to ${to} (partitions: ${partitionCount})`;
     for (const warning of warningsOf(plan)) deps.warn(warning);
+    const exposure = await exposureOfCopy(deps, plan);
+    if (exposure !== undefined) {
+      deps.warn(exposure);
+      if (!options.dryRun && !options.yes) await confirm(options, context);
+    }
     if (options.dryRun) return await print(`would ${intent}`, { isDone: false });
     const copy = new StoreCopy(deps, plan);
     const describe = (): string =>

@@ -252,7 +252,8 @@ export class ElectedWriter {
 
   /**
    * Whoever has deleted the group may have dropped the tables, and left the checkpoint. One that
-   * was copied from another name, or stored by 0.5.0, does not prove that there was a group.
+   * was copied from another name, or stored by 0.5.0, does not prove that there was a group. A group
+   * also goes with its topics, and then the rows may be all that is left.
    */
   async #wasRetired({ checkpoint }: Stored): Promise<boolean> {
     if (this.#hasOffsets || Object(checkpoint).group !== this.#group) return false;
@@ -264,7 +265,12 @@ export class ElectedWriter {
       });
     this.#hasOffsets ||=
       group?.hasHiddenOffsets ?? group?.partitions.some(({ offset }) => offset >= 0) ?? false;
-    return !this.#hasOffsets;
+    if (this.#hasOffsets) return false;
+    for (const { topic, topicId } of checkpointsOf(checkpoint!)) {
+      const present = await this.#deps.admin.describeTopic(topic, { signal: this.#ended });
+      if (present.topicId !== topicId) return false;
+    }
+    return true;
   }
 
   /** For a standby, a retired projection has no checkpoint until its rebuild has begun. */

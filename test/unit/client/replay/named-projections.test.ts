@@ -588,6 +588,28 @@ test('a rebuild keeps the rows and fails if records go right after its check', a
   expect([await run(caughtUp), db.rows]).toEqual(['OFFSET_OUT_OF_RANGE', [0, 1]]);
 });
 
+test('a projection whose group has gone with its topic keeps its rows, and fails', async () => {
+  const { db, client, start, append, run, pass, failure } = await instancesWorld();
+  await append();
+  const first = await start();
+  await run(first.projection.caughtUp);
+  await run(first.projection.close());
+  await run(client.admin().deleteTopic('e', { purge: true, force: true }));
+  await pass(3_600_000);
+  expect((await failure(client.admin().describeGroup('totals.projection'))).code).toBe(
+    'GROUP_ID_NOT_FOUND',
+  );
+  await run(client.admin().createEventStore('e'));
+  const again = client.databaseProjection('e', {
+    name: 'totals',
+    store: db.store,
+    write: () => {},
+    clear: (tx) => tx.rows.splice(0),
+  });
+  expect((await failure(again.done)).code).toBe('INCONSISTENT_TOPIC_ID');
+  expect(db.rows).toEqual([0]);
+});
+
 test('a projection that was retired rebuilds its rows when it runs again', async () => {
   const { db, client, start, append, run, warnings } = await instancesWorld();
   await append();

@@ -35,7 +35,10 @@ export interface AppendedMany<K> extends Written {
 
 /** The options that `read` and `subscribe` of an event store share. */
 export interface StartOptions {
-  /** Only events after this version; all by default. One that the store cannot have had fails with `OFFSET_OUT_OF_RANGE`. */
+  /**
+   * Only events after this version; all by default. One that the store cannot have had fails with
+   * `OFFSET_OUT_OF_RANGE`, and one from before an erasure of the key with `VERSION_CONFLICT`.
+   */
   readonly after?: Version | undefined;
   /** Ends the loop with the signal's reason. */
   readonly signal?: AbortSignal;

@@ -105,6 +105,13 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
       const limit = Math.min(left, PAGE_EVENTS);
       const query = { after, before, backwards, stale, limit, checkAfter: first === undefined };
       const page = await this.#topic.page(encoded, query, options);
+      if (first === undefined && after !== undefined && (page.erasedVersion ?? -1) > after)
+        throw this.#erased(
+          encoded,
+          after,
+          page,
+          'after that version; delete what came from its events, and read without `after`',
+        );
       first ??= page;
       if (page.erasedVersion !== first.erasedVersion)
         throw this.#erased(encoded, first.version!, page, 'during the read; read it again');

@@ -2,7 +2,7 @@ import { getEventListeners } from 'node:events';
 import { expect, test } from 'vitest';
 import { headerText } from '../../../../src/client/consumer/record-headers.ts';
 import { Errors } from '../../../../src/model/errors.ts';
-import { anotherClient } from '../../../support/client-world.ts';
+import { anotherClient, clientWorld } from '../../../support/client-world.ts';
 import { hostOf } from '../../../support/server-cluster.ts';
 import { keysWorld, threeNodes } from './keys-world.ts';
 
@@ -348,4 +348,16 @@ test('a repeat with the same first key and other further keys is refused', async
     code: 'INVALID_ARGUMENT',
     message: expect.stringContaining('an id of its own'),
   });
+});
+
+test('a read after a version does not pass over an erasure', async () => {
+  const { run, failure, client } = await clientWorld();
+  await run(client.admin().createEventStore('erased'));
+  const store = client.eventStore('erased', { value: 'string' });
+  const { version } = await run(store.append('k', ['old'], { expected: 'none' }));
+  await run(store.erase('k'));
+  const { version: newest } = await run(store.append('k', ['new'], { expected: 'any' }));
+  const after = (after) => Array.fromAsync(store.read('k', { after }));
+  expect((await failure(after(version))).code).toBe('VERSION_CONFLICT');
+  expect(await run(after(newest))).toEqual([]);
 });

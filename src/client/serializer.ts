@@ -43,6 +43,9 @@ export const inherited = (serialization: Serialization): Serialization =>
     ? Object.assign({ '~standard': serialization['~standard'] }, { [STORE]: 'inherited' })
     : serialization;
 
+export const isPlainJson = (serialization: Serialization): boolean =>
+  serialization === 'json' || Object(serialization).serialize === serializeJson;
+
 export const isSchema = (serialization: Serialization): serialization is StandardSchemaV1 =>
   '~standard' in Object(serialization) && !isSerializer(serialization as object);
 
@@ -67,7 +70,7 @@ export function encoderOf(serialization: Serialization, what: string): Encoder {
       return encodeUtf8(value);
     };
   }
-  if (serialization === 'json' || Object(serialization).serialize === serializeJson)
+  if (serialization === 'json' || isPlainJson(serialization))
     return (value) => encodeUtf8(jsonText(value, what));
   if (isSerializer(serialization)) return (value) => serialization.serialize(value);
   const textOf = schemaEncoder(schemaOf(serialization, what), Object(serialization)[STORE], what);

@@ -1,12 +1,38 @@
 import { decidingAcl } from '../../access/decision.ts';
 import { newReaders } from '../../access/new-readers.ts';
-import { type Acl, WILDCARD } from '../../model/acl.ts';
+import type { AccessImage } from '../../metadata/access.ts';
+import { type Acl, EVERY_USER, WILDCARD } from '../../model/acl.ts';
 import { demandConfirmation } from '../../model/confirmation.ts';
 import { hasRecords } from './kept-records.ts';
 import { onTopic } from './rights.ts';
 import type { Context } from './use-case.ts';
 
 // Asks for a confirmation where a denial would block less than its author expects.
+
+/** The attributes of a certificate's subject in any order and spacing, or else the one name. */
+const partsOf = (name: string): string[] =>
+  name.split(/[,/]/).flatMap((part) => part.replace(/\s*=\s*/, '=').trim() || []);
+
+/** Why a denial misses, if nobody has its name, and that is part of one with rights. */
+export function whyMisspelt({ acls, users }: AccessImage, principal: string): string | undefined {
+  const hasGrant = (each: string): boolean =>
+    [...(acls.get(each)?.byPattern.values() ?? [])]
+      .flat()
+      .some((acl) => acl.permission === 'allow');
+  const name = principal.slice('User:'.length);
+  if (principal === EVERY_USER || users.has(name) || hasGrant(principal)) return undefined;
+  const parts = partsOf(name);
+  const isMeant = (other: string): boolean =>
+    other.endsWith(`:${name}`) ||
+    (name.includes('=') && parts.every((part) => partsOf(other).includes(part)));
+  const meant = [...acls.keys()].find(
+    (each) => isMeant(each.slice('User:'.length)) && hasGrant(each),
+  );
+  return (
+    meant &&
+    `this denial would not block ${meant}, as names must be equal; name that user, or first grant ${name} any right if it is another one`
+  );
+}
 
 /** The name of a token's user has a prefix, unlike in Kafka. @throws ApiError */
 export function checkDeniedNames(

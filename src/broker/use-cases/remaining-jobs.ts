@@ -4,10 +4,11 @@ import { demandConfirmation, lossOfHolding, unconfirmed } from '../../model/conf
 import { ApiError, Errors } from '../../model/errors.ts';
 import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
 import { partitionName } from '../../model/ids.ts';
+import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
 import { covers } from '../../model/queue-filter.ts';
 import { errorOf } from '../../model/refusal.ts';
-import type { AlterQueueRequest } from '../../rpc/generated/varve/v1/admin.ts';
+import type { AlterQueueRequest, ResetQueueRequest } from '../../rpc/generated/varve/v1/admin.ts';
 import { describeAtLeaders } from '../share/queue-leaders.ts';
 import { isConfirmed } from './kept-records.ts';
 import type { Context } from './use-case.ts';
@@ -85,6 +86,23 @@ export async function checkNoJobs(context: Context, name: string): Promise<void>
   if (isComplete) return;
   const loss = `queue ${name} may have unfinished jobs, as no leader has loaded some of its partitions`;
   throw new ApiError(Errors.LEADER_NOT_AVAILABLE, unconfirmed(loss).detail);
+}
+
+/** A reset that shall run jobs again must not give up older ones as a side effect. */
+export async function checkNoSkippedJobs(
+  { metadata: { image }, queues }: Context,
+  { name, starts }: ResetQueueRequest,
+): Promise<void> {
+  const queue = image.queues.get(name);
+  if (queue === undefined) return;
+  const wanted = new Map(starts.map((start) => [partitionName(start), start.offset]));
+  const skipped = (await describeAtLeaders(image, queue, queues)).partitions
+    .filter((each) => each.waiting + each.running + each.retrying + each.dying > 0)
+    .filter((each) => each.startOffset < (wanted.get(partitionName(each)) ?? -1))
+    .map((each) => `${partitionName(each)} from offset ${each.startOffset}`);
+  if (skipped.length === 0) return;
+  const loss = `queue ${name} gives up unfinished jobs before the new position: in ${nameList(skipped)}; let its workers finish them first`;
+  throw errorOf(unconfirmed(loss));
 }
 
 export interface JobCount {

@@ -58,6 +58,7 @@ export function addQueue(program: Command, context: CommandContext): void {
       'only this, as mail or mail:0,2; may be repeated',
       addPartitions,
     )
+    .option('--yes', 'give up unfinished jobs before a time or offset')
     .option('--dry-run', 'only show what would change');
   addAdminOptions(reset).action(async (name, options) => {
     const { env } = context;
@@ -67,7 +68,9 @@ export function addQueue(program: Command, context: CommandContext): void {
     );
     const where = { to: clientPosition(options.to, env.clock.wallMs()), ...(topics && { topics }) };
     await withAdmin(context, options, async (admin, { signal }) => {
-      const starts = await admin.resetQueue(name, where, { signal, validateOnly: dryRun });
+      const starts = await confirming(options, context, (force) =>
+        admin.resetQueue(name, where, { signal, validateOnly: dryRun, force }),
+      );
       const rows = starts.map(({ topic, partition, offset }) => [topic, partition, offset]);
       const table = formatColumns(['TOPIC', 'PARTITION', 'OFFSET'], rows);
       return {

@@ -354,12 +354,12 @@ export interface QueueMethods {
   /**
    * Makes a queue go on at other offsets, and returns them. Records before them count as finished,
    * and all others as new. Workers lose the jobs that they hold. Dead letters and redriven jobs
-   * stay.
+   * stay. A reset that gives up unfinished jobs needs `force`, unless it goes to `'latest'`.
    */
   resetQueue(
     name: string,
     reset: QueueReset,
-    options?: CallOptions & ValidateOption,
+    options?: CallOptions & ValidateOption & ForceOption,
   ): Promise<(TopicPartition & { readonly offset: number })[]>;
 
   /**

@@ -145,7 +145,7 @@ export async function reset(company: Company, topic: Topic, queue?: QueueProgres
       entries.filter((entry) => queue.delivered.has(entry)),
     );
     await company.change('operator', (client) =>
-      client.admin().resetQueue(queue.name, { to, topics: [topic.name] }),
+      client.admin().resetQueue(queue.name, { to, topics: [topic.name] }, { force: true }),
     );
   }
   model.age();

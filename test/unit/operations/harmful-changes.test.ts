@@ -170,6 +170,13 @@ const CHANGES = [
     api: (admin) => admin.deleteQueue('q'),
   },
   {
+    name: 'a reset of a queue to a place after unfinished jobs',
+    call: 'resetQueue',
+    prepare: (admin) => admin.createQueue('q', { topics: ['t'] }),
+    command: 'queue reset q --to 1',
+    api: (admin) => admin.resetQueue('q', { to: { offset: 1 } }),
+  },
+  {
     name: 'more partitions under jobs in key order',
     call: 'createPartitions',
     prepare: (admin) => admin.createQueue('q', { topics: ['t'], order: 'key' }),
@@ -324,7 +331,7 @@ const CHANGES = [
 /** The calls that change something and have no row, by the reason for that. */
 const OTHER_CALLS = {
   'the loss is their plain meaning': `purgeTopics deleteRecords beginPartitionAnew refillReplica
-    resetQueue discardDeadLetters`,
+    discardDeadLetters`,
   'they delete no record or job': `allocateProducerId addVoter removeVoter transferLeadership
     unregisterBroker upgradeCluster alterQuotas redriveDeadLetters`,
   'it has a `force` and tests of its own': 'adoptBucket',

@@ -48,6 +48,20 @@ test('deleting a queue does not open its dead letters to a denied user', async (
   await run(admin.deleteQueue('q'));
 });
 
+test.each([
+  ['alice', 'oidc:alice'],
+  ['CN=billing', 'CN=billing,O=Example'],
+  ['O = Example, CN = billing', 'CN=billing,O=Example'],
+])('no confirmation lets a denial for %s miss %s', async (user, meant) => {
+  const { run, failure, admin } = await queueWorld({}, AUDITED);
+  await run(admin.grant({ user: meant, consumer: 't' }));
+  const denial = { user, admin: true, deny: true };
+  expect((await failure(admin.grant(denial, FORCE))).message).toContain(`block User:${meant}`);
+  await run(admin.grant({ ...denial, user: meant }, FORCE));
+  await run(admin.grant({ user, consumer: 'other' }));
+  await run(admin.grant(denial, FORCE));
+});
+
 test('with tokens, a denial for a plain name that no user has needs a confirmation', async () => {
   const { run, failure, admin, cluster } = await queueWorld({}, AUDITED);
   const { loginConfig } = cluster.servers.node(1).server.broker.services;
@@ -56,6 +70,19 @@ test('with tokens, a denial for a plain name that no user has needs a confirmati
   expect(await failure(admin.grant(denial))).toMatchObject(refusal('oidc:alice'));
   await run(admin.grant({ ...denial, user: 'oidc:alice' }));
   await run(admin.grant(denial, FORCE));
+});
+
+test('a reset gives up jobs only by going to the end, or with a confirmation', async () => {
+  const { run, send, failure, admin, counts, pass } = await queueWorld();
+  await send([1, 2, 3]);
+  await run(admin.resetQueue('q', { to: 'earliest' }));
+  await pass(500);
+  expect(await failure(admin.resetQueue('q', { to: { offset: 1 } }))).toMatchObject(
+    refusal('t-0 from offset 0'),
+  );
+  await run(admin.resetQueue('q', { to: { offset: 1 } }, FORCE));
+  await run(admin.resetQueue('q', { to: 'latest' }));
+  expect(await counts()).toMatchObject({ waiting: 0 });
 });
 
 test('keys do not move away from unfinished jobs in key order', async () => {

@@ -779,6 +779,7 @@ export interface ResetQueueRequest {
   readonly name: string;
   readonly starts: readonly QueueStart[];
   readonly validateOnly: boolean;
+  readonly force?: boolean | undefined;
 }
 
 export interface ResetQueueResponse {

@@ -72,6 +72,22 @@ test('the passwords of a file count as the same when a recovery has changed the 
   expect(fingerprints).toEqual(recovered.access.fileContent.users.map((user) => user.fingerprint));
 });
 
+test('an edit that removes the last worker of a queue does not end its hold on retention', async () => {
+  const { cluster, api, start } = await changedByCommands();
+  await start({ ...FIRST, grants: [{ user: 'ann', consumer: 't', group: 'q' }] });
+  const topic = { name: 't', partitionCount: 1, replicationFactor: 1, configs: {} };
+  await cluster.run(api().createTopics([topic], false));
+  const ann = cluster.node(1).server.broker.api.as({ ...nodeCaller, principal: 'User:ann' });
+  const rights = [{ topic: '*' }, { group: 'q' }].map((on) => ({ ...on, operation: 'All' }));
+  const acls = rights.flatMap((right) => aclsOf({ user: 'ann', ...right }));
+  await cluster.run(api().createAcls({ acls }));
+  const lists = { unset: [], starts: [], priorities: [] };
+  const spec = { attempts: 3, lockMs: 30_000, deadLetters: '', holdRetention: true };
+  await cluster.run(ann.createQueue({ name: 'q', topics: ['t'], ...spec, ...lists }));
+  await start({ users: { cy: 'c' } });
+  expect(cluster.node(1).server.image.queues.get('q').holds?.ended ?? []).toEqual([]);
+});
+
 test('an edit changes a password, and removes users and rights', async () => {
   const { start, state, passwordOf } = await changedByCommands();
   const before = passwordOf('ann');

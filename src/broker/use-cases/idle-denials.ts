@@ -1,6 +1,6 @@
+import { accessSettings, principalsIn } from '../../access/access-config.ts';
 import { decidingAcl } from '../../access/decision.ts';
 import { newReaders } from '../../access/new-readers.ts';
-import type { AccessImage } from '../../metadata/access.ts';
 import { type Acl, EVERY_USER, WILDCARD } from '../../model/acl.ts';
 import { demandConfirmation } from '../../model/confirmation.ts';
 import { hasRecords } from './kept-records.ts';
@@ -13,20 +13,28 @@ import type { Context } from './use-case.ts';
 const partsOf = (name: string): string[] =>
   name.split(/[,/]/).flatMap((part) => part.replace(/\s*=\s*/, '=').trim() || []);
 
-/** Why a denial misses, if nobody has its name, and that is part of one with rights. */
-export function whyMisspelt({ acls, users }: AccessImage, principal: string): string | undefined {
+/**
+ * Why a denial misses, if nobody has its name, and one with rights differs only in its prefix,
+ * case or further attributes.
+ */
+export function whyMisspelt(
+  { metadata, accessConfig }: Context,
+  principal: string,
+): string | undefined {
+  const { acls, users } = metadata.image.access;
+  const superUsers = principalsIn(accessSettings.superUsers.key, accessConfig.superUsers);
   const hasGrant = (each: string): boolean =>
     [...(acls.get(each)?.byPattern.values() ?? [])]
       .flat()
       .some((acl) => acl.permission === 'allow');
   const name = principal.slice('User:'.length);
   if (principal === EVERY_USER || users.has(name) || hasGrant(principal)) return undefined;
-  const parts = partsOf(name);
+  const parts = partsOf(name.toLowerCase());
+  const ending = `:${name.toLowerCase().replace(/^[^=]*:/, '')}`;
   const isMeant = (other: string): boolean =>
-    other.endsWith(`:${name}`) ||
-    (name.includes('=') && parts.every((part) => partsOf(other).includes(part)));
-  const meant = [...acls.keys()].find(
-    (each) => isMeant(each.slice('User:'.length)) && hasGrant(each),
+    other.endsWith(ending) || parts.every((part) => partsOf(other).includes(part));
+  const meant = [...[...acls.keys()].filter(hasGrant), ...superUsers].find((each) =>
+    isMeant(each.slice('User:'.length).toLowerCase()),
   );
   return (
     meant &&
@@ -46,7 +54,7 @@ export function checkDeniedNames(
       .filter((name) => name && name !== 'ANONYMOUS' && !metadata.image.access.users.has(name))
       .map(
         (name) =>
-          `no user with a password is named ${name}, so the denial blocks no token; the name of a token's user has a prefix, as in oidc:${name}`,
+          `no user with a password is named ${name}, so the denial blocks no token; the name of a token's user has the prefix of its issuer, by default as in oidc:${name}`,
       ),
   );
 }

@@ -251,6 +251,8 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
 
     async createPartitions(topics, options = {}) {
       calls.check('createPartitions', options, 'validateOnly', 'force');
+      for (const topic of topics)
+        onlyKnown('a topic to grow', topic, { name: true, totalCount: true });
       const force = forceOf(options);
       const { validateOnly = false } = options;
       const call = (some: typeof topics, limits: CallOptions) =>

@@ -50,6 +50,8 @@ test('deleting a queue does not open its dead letters to a denied user', async (
 
 test.each([
   ['alice', 'oidc:alice'],
+  ['oidc:alice', 'staff:alice'],
+  ['oidc:Bob', 'oidc:bob'],
   ['CN=billing', 'CN=billing,O=Example'],
   ['O = Example, CN = billing', 'CN=billing,O=Example'],
 ])('no confirmation lets a denial for %s miss %s', async (user, meant) => {
@@ -83,6 +85,12 @@ test('a reset gives up jobs only by going to the end, or with a confirmation', a
   await run(admin.resetQueue('q', { to: { offset: 1 } }, FORCE));
   await run(admin.resetQueue('q', { to: 'latest' }));
   expect(await counts()).toMatchObject({ waiting: 0 });
+});
+
+test('an option in the place of a field adds no partitions', async () => {
+  const { failure, admin } = await queueWorld();
+  const growth = { name: 't', totalCount: 3, validateOnly: true };
+  expect((await failure(admin.createPartitions([growth]))).code).toBe('INVALID_ARGUMENT');
 });
 
 test('keys do not move away from unfinished jobs in key order', async () => {

@@ -61,8 +61,11 @@ async function deployTenTimes(prepared: Prepared, onCarriers: () => void): Promi
     for (const line of script.match(/.+/g)!) await cluster.ask(1, ...line.split(' ').slice(1));
   };
   let deploys = 0;
-  const deploy = async (waves = run.instances.map((one) => [one])): Promise<void> => {
-    for (const wave of waves) await run.replace(wave);
+  const deploy = async (
+    waves = run.instances.map((one) => [one]),
+    crash?: RegExp,
+  ): Promise<void> => {
+    for (const wave of waves) await run.replace(wave, crash);
     deploys++;
   };
   const payCarriers = () => edit('payouts.ts', "['sold', 150]", "['sold', 150], ['delivered', 2]");
@@ -92,7 +95,8 @@ async function deployTenTimes(prepared: Prepared, onCarriers: () => void): Promi
   await client.admin().pauseQueue('payouts');
   await varve(STEPS.cutOver);
   edit('product.ts', "'products'", "'products-2'");
-  await deploy([run.instances]);
+  // As the guide says, the projections of the old instances may have failed by now.
+  await deploy([run.instances], /has moved to products-2.{0,1200}\nNode\.js v\S+\s*$/s);
   await client.admin().resumeQueue('payouts');
   withoutLimit();
   await deploy();

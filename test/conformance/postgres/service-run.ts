@@ -63,11 +63,22 @@ export class ServiceRun implements AsyncDisposable {
     }
   }
 
-  /** Stops instances gracefully, and starts them with the code that the folder has now. */
-  async replace(instances: readonly Instance[]): Promise<void> {
-    await this.expectAlive();
+  /**
+   * Stops instances gracefully, and starts them with the code that the folder has now.
+   *
+   * @param crash the end of the error output with which they may have ended by themselves
+   */
+  async replace(instances: readonly Instance[], crash?: RegExp): Promise<void> {
+    if (crash === undefined) await this.expectAlive();
     for (const each of instances) this.hit(each, 'SIGTERM');
-    await Promise.all(instances.map((each) => each.program.stop().then(() => this.restart(each))));
+    await Promise.all(
+      instances.map(async (each) => {
+        await each.program.stop().catch((error: unknown) => {
+          if (!crash?.test(each.program.complaints)) throw error;
+        });
+        await this.restart(each);
+      }),
+    );
   }
 
   /** Fails if an instance has ended by itself. */

@@ -52,6 +52,7 @@ const bundle = (input, output, options) =>
     build: {
       ssr: true,
       outDir: out,
+      // An older Node must be able to parse it, to say which one is needed. So must Jest.
       target: 'node22',
       emptyOutDir: false,
       emitAssets: true,

@@ -5,20 +5,20 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { app, check, installNode, run, work } from './workshop.mjs';
 
-const NODES = ['22', '24', '26'];
+const NODES = ['26'];
 const cli = 'node_modules/varve/dist/cli/main.js';
 
 export default async function nodes() {
   const folder = app();
   await check('an older Node is told which one is needed', () => {
-    const node = installNode('20');
+    const node = installNode('22');
     for (const load of ['import', 'require']) {
       for (const entry of ['varve', 'varve/client', 'varve/testing']) {
         const { stderr, status } = spawnSync(node, ['--eval', `${load}('${entry}')`], {
           cwd: folder,
           encoding: 'utf8',
         });
-        if (status === 1 && stderr.includes('varve needs Node.js 22.19 or later')) continue;
+        if (status === 1 && stderr.includes('varve needs Node.js 26 or later')) continue;
         throw new Error(`${load} of ${entry} ended with ${status}: ${stderr}`);
       }
     }

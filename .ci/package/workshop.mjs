@@ -11,13 +11,14 @@ export const counts = { passed: 0, failed: 0 };
 
 /** The versions of users' tools. The manual names them: src/manual/reference/runtimes.md. */
 const TOOLS = {
-  '@types/jest': '30.0.0',
-  '@types/node': '22.20.8',
+  '@types/jest': '30.0.1',
+  '@types/node': '26.6.13',
   bun: '1.5.0',
-  deno: '2.9.6',
+  deno: '2.9.10',
   esbuild: '0.28.2',
   jest: '30.5.2',
-  'ts-jest': '29.4.15',
+  'ts-jest': '29.4.16',
+  // The oldest that the types support. ts-jest cannot use the newest.
   typescript: '5.9.3',
 };
 

@@ -18,7 +18,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
       # Some suites mount disks and make network namespaces. Without root they are skipped.
       - run: sudo env "PATH=$PATH" .ci/run

@@ -3,9 +3,8 @@ import * as modules from 'node:module';
 import { join } from 'node:path';
 
 // An older Node could not even parse the imports below, and would print a syntax error.
-const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-if (major < 22 || (major === 22 && minor < 19)) {
-  process.stderr.write(`varve needs Node.js 22.19 or later, this is ${process.versions.node}\n`);
+if (Number.parseInt(process.versions.node, 10) < 26) {
+  process.stderr.write(`varve needs Node.js 26 or later, this is ${process.versions.node}\n`);
   process.exit(1);
 }
 

@@ -1,7 +1,5 @@
 import { createRequire } from 'node:module';
-// A namespace import: Node before 22.15 has no zstd, and would refuse to load a module that imports
-// it by name.
-import * as zlib from 'node:zlib';
+import zlib from 'node:zlib';
 import { DecompressedTooLargeError } from './bounded-output.ts';
 import { decodeLz4Frame } from './lz4-frame.ts';
 import { CorruptError } from './reader.ts';

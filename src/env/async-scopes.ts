@@ -38,9 +38,6 @@ export async function runCommitting<T>(work: () => T | Promise<T>): Promise<T> {
 /** The rest of the current async function runs within `scope`. */
 export const enterScope = (scope: AsyncScope): void => storage.enterWith(withScope(scope));
 
-/** Node 22 follows only promises that are made after the first use of the storage. */
-export const followPromises = (): void => storage.run([], () => {});
-
 function withScope(scope: AsyncScope): readonly AsyncScope[] {
   const outer = storage.getStore();
   // A function may run one loop after the other for ever.

@@ -1,6 +1,5 @@
 import { promisify } from 'node:util';
-// A namespace import, as Node before 22.15 has no zstd.
-import * as zlib from 'node:zlib';
+import zlib from 'node:zlib';
 import type { Compressor } from './ports.ts';
 
 /** Less than this takes under a millisecond, which is not worth a turn of the event loop. */

@@ -153,7 +153,7 @@ export class KafkaListener {
       facts,
       encryption,
     );
-    socket.on('data', (bytes) => connection?.data(bytes));
+    socket.on('data', (bytes: Buffer) => connection?.data(bytes));
     const reader: Reader = {
       mute: () => connection?.isInFrame || handleOf(socket)?.readStop(),
       unmute: () => handleOf(socket)?.readStart(),

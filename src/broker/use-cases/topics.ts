@@ -165,7 +165,7 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
           refusalOf(context, [toCreate(topic.name)]) ??
           checkNewTable(context.metadata.image, topic, validateOnly) ??
           quota.take(Math.max(topic.partitionCount, 1)),
-        (error, { name, partitionCount, replicationFactor }) => ({
+        (error, { name, partitionCount, replicationFactor }): CreatedTopic => ({
           name,
           error,
           partitionCount,

@@ -1,4 +1,4 @@
-import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
+import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { PeriodicTask } from '../../env/periodic-task.ts';
 import type { Timers } from '../../env/ports.ts';
@@ -100,7 +100,7 @@ export function watchHeap(): () => HeapLook {
   let [youngCollections, fullCollections] = [0, 0];
   new PerformanceObserver((list) => {
     for (const entry of list.getEntries()) {
-      const { kind } = (entry as unknown as { detail: NodeGCPerformanceDetail }).detail;
+      const { kind } = (entry as unknown as { detail: { kind: number } }).detail;
       if (kind === constants.NODE_PERFORMANCE_GC_MINOR) youngCollections++;
       if (kind === constants.NODE_PERFORMANCE_GC_MAJOR) fullCollections++;
     }
@@ -119,17 +119,13 @@ export function watchHeap(): () => HeapLook {
 }
 
 export function flagsOf({ oldPercent, bufferFactor, youngFactor }: HeapGrowth): string {
-  const flags = [
+  return [
     `--heap-growing-percent=${oldPercent}`,
     `--semi-space-growth-factor=${youngFactor}`,
     // With a small young generation V8 takes short-lived objects for lasting ones, and keeps to that.
     '--no-allocation-site-pretenuring',
-  ];
-  // Otherwise buffers have a fixed limit of their own. An older Node does not know both flags.
-  if (Number.parseInt(process.versions.node, 10) >= 26)
-    flags.push(
-      '--external-memory-accounted-in-global-limit',
-      `--external-memory-max-growing-factor=${bufferFactor}`,
-    );
-  return flags.join(' ');
+    // Otherwise buffers have a fixed limit of their own.
+    '--external-memory-accounted-in-global-limit',
+    `--external-memory-max-growing-factor=${bufferFactor}`,
+  ].join(' ');
 }

@@ -1,4 +1,4 @@
-import { type AsyncScope, enterScope, followPromises } from '../../env/async-scopes.ts';
+import { type AsyncScope, enterScope } from '../../env/async-scopes.ts';
 import type { ConsumedBatch } from '../api/records.ts';
 import type { AnyRecord } from '../client-env.ts';
 import type { BatchSource } from '../consumer/consumer-pullers.ts';
@@ -69,7 +69,6 @@ export class GroupLoop<T extends Item> implements Puller<T>, View, AsyncScope {
   marking(iterator: AsyncIterator<T, undefined>): AsyncIterator<T, undefined> {
     const enter = (): void => enterScope(this);
     let isFirst = true;
-    followPromises();
     const first = async (): Promise<IteratorResult<T, undefined>> => {
       isFirst = false;
       const { done, value } = await iterator.next();

@@ -1,4 +1,4 @@
-import { enterScope, followPromises, runInScope } from '../../env/async-scopes.ts';
+import { enterScope, runInScope } from '../../env/async-scopes.ts';
 import { stackTraceOf } from '../../model/stack-trace.ts';
 import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
@@ -98,7 +98,6 @@ export class Queue<
   }
 
   [Symbol.asyncIterator](): AsyncIterator<Job<OutputOf<K>, OutputOf<V>>, undefined> {
-    followPromises();
     const results = this.#loop();
     const next = async (): Promise<IteratorResult<Job<OutputOf<K>, OutputOf<V>>, undefined>> => {
       const { done, value } = await results.next();

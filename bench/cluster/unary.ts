@@ -133,7 +133,7 @@ const unaryReader =
   (channels: readonly Channel[], topic: string): Reader =>
   async (caller, group, mark) => {
     const request = { group, topics: [topic], limit: PER_CALL, cursor: '' };
-    for (let count = 0; count < 2 * RECORDS; ) {
+    for (let count = 0; count < 2 * RECORDS;) {
       const { records, cursor } = await ask(channels[caller]!, consume, request);
       if (count === 0) mark();
       count += records.length;
@@ -223,7 +223,7 @@ async function idlePolls(nodes: ClusterNodes, client: Client, file: string): Pro
     for (const channel of channels) await ask(channel, read, { topic });
     const polling = together(POLLS, async (at) => {
       await sleep(10 * at);
-      for (let cursor = ''; ; )
+      for (let cursor = ''; ;)
         ({ cursor } = await poll(channels[at % channels.length]!, cursor, at));
     });
     await Promise.race([polling, sleep(15_000)]);

@@ -24,7 +24,7 @@ serveJob<FetchLimitJob>(async ({ port, recordBytes, warmupSeconds, seconds }) =>
     let read = 0;
     socket.on('data', (bytes) => {
       // The first byte of every record that begins in this piece.
-      for (let at = (recordBytes - (read % recordBytes)) % recordBytes; at < bytes.length; ) {
+      for (let at = (recordBytes - (read % recordBytes)) % recordBytes; at < bytes.length;) {
         touched = (touched + bytes[at]!) | 0;
         at += recordBytes;
       }

@@ -28,7 +28,7 @@ export async function runCommits(job: LoadJob, open: OpenCommits): Promise<Commi
   const calls = new Calls(job);
   const send = await open(job, (value) => calls.arrived(value));
   const oneAfterTheOther = async (forSeconds: number): Promise<void> => {
-    for (const end = timedPart(); end().seconds < forSeconds; ) await calls.make(send, 0);
+    for (const end = timedPart(); end().seconds < forSeconds;) await calls.make(send, 0);
   };
   // V8 would not compile the code for a few calls a second.
   await oneAfterTheOther(warmupSeconds);

@@ -8,7 +8,7 @@ export function messageCounter(): (piece: Uint8Array) => number {
   let bytesLeft = 0;
   return (piece) => {
     let count = 0;
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       if (prefixBytes < PREFIX_BYTES) {
         if (prefixBytes++ === 0) count++;
         else bytesLeft = bytesLeft * 256 + piece[at]!;

@@ -109,7 +109,7 @@ export function queueSteps(
     if (choosesDeadLetters(queue)) present.delete(queue.after.deadLetters);
   const missingOf = ({ after }: PlannedQueue) => after.topics.find((topic) => !present.has(topic));
   const steps: Step[] = [];
-  for (let left = queues; left.length > 0; ) {
+  for (let left = queues; left.length > 0;) {
     const { ready = [], later = [] } = Object.groupBy(left, (each) =>
       missingOf(each) ? 'later' : 'ready',
     );

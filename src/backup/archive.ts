@@ -187,7 +187,7 @@ export class Archive {
       reading.catch(() => {});
       return reading;
     };
-    for (let bytes = await readNext(); bytes !== undefined; ) {
+    for (let bytes = await readNext(); bytes !== undefined;) {
       const next = readNext();
       yield bytes;
       bytes = await next;

@@ -69,7 +69,7 @@ export async function backUpContinuously(
   };
   expectBackup(everyMs + OVERDUE_MS);
   try {
-    for (let made = 0; !signal?.aborted; ) {
+    for (let made = 0; !signal?.aborted;) {
       const beganMs = env.clock.monotonicMs();
       let retryMs = Math.min(everyMs, RETRY_MS);
       const manifest = await continueSeries(deps, series).catch((error: Error): undefined => {

@@ -161,7 +161,7 @@ async function* readRange(
     reading.catch(() => {});
     return reading;
   };
-  for (let next = read(first); next !== undefined; ) {
+  for (let next = read(first); next !== undefined;) {
     const response = await next.catch((error: unknown) => {
       if (!VarveError.is(error)) throw error;
       if (error.code !== 'OFFSET_OUT_OF_RANGE') {

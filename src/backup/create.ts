@@ -210,7 +210,7 @@ async function catchUp(
   const isMerged = job.series !== undefined || base.manifest?.isContinuous === true;
   let before = base;
   let lastMs = Number.POSITIVE_INFINITY;
-  for (let stalls = 0; stalls < MAX_ATTEMPTS; ) {
+  for (let stalls = 0; stalls < MAX_ATTEMPTS;) {
     const beganMs = clock.monotonicMs();
     const copied = await copyCluster(deps, copies, isMerged);
     if (copied.content.clusterId !== job.clusterId)

@@ -66,10 +66,7 @@ async function* chunksAfter(
         isWrapped ? isBefore(from) : !isBefore(to - 1),
       );
       // The check of the files names a damaged page.
-      for (
-        let next = await orDamage(chunks.next());
-        !(next instanceof DamageError || next.done);
-      ) {
+      for (let next = await orDamage(chunks.next()); !(next instanceof DamageError || next.done);) {
         yield [folder, next.value];
         next = await orDamage(chunks.next());
       }

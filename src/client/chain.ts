@@ -48,7 +48,7 @@ export class Chain<T> {
 
   /** The loop may remove the item that it has just got, but no other. */
   *[Symbol.iterator](): Generator<T, undefined> {
-    for (let link = this.#first; link !== undefined; ) {
+    for (let link = this.#first; link !== undefined;) {
       const { item, next } = link;
       yield item;
       link = next;

@@ -79,7 +79,7 @@ function decodeElements(
   output: BoundedOutput,
 ): void {
   const windowStart = output.length;
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const tag = input[at++]!;
     const kind = tag & 3;
     const count = (tag >>> 2) + 1;

@@ -125,7 +125,7 @@ export function visitRecords(
   batches: Uint8Array,
   visit: (record: KeyedBytes, offset: Offset) => void,
 ): void {
-  for (let at = 0; at < batches.length; ) {
+  for (let at = 0; at < batches.length;) {
     const batch = new BatchView(batches, at);
     at += batch.sizeInBytes;
     if (batch.recordCount === 0) continue;

@@ -186,7 +186,7 @@ export class PartitionShard<State, Rec> {
     const end = log.logEndOffset;
     let state = this.#shard.initial;
     let readBytes = 0;
-    for (let from = log.logStartOffset; from < end; ) {
+    for (let from = log.logStartOffset; from < end;) {
       const read = await this.#partition.read(from, {
         purpose: 'sequential',
         maxBytes: READ_BYTES,

@@ -21,7 +21,7 @@ const inUse: ReadonlySet<string> = new Set(['EPERM', 'EBUSY', 'EACCES']);
  */
 export function windowsFiles(files: FileSystem, timers: Timers): FileSystem {
   const whenFree = async (change: () => Promise<void>): Promise<void> => {
-    for (let waitedMs = 0; ; ) {
+    for (let waitedMs = 0; ;) {
       try {
         return await change();
       } catch (error) {

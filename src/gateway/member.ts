@@ -260,7 +260,7 @@ export class Member implements Session {
   ): Promise<Response> {
     const { clock } = this.#node.env;
     let dueMs: number | undefined;
-    for (const untilMs = clock.monotonicMs() + (onlyJoins ? 0 : waitMs); ; ) {
+    for (const untilMs = clock.monotonicMs() + (onlyJoins ? 0 : waitMs); ;) {
       signal.throwIfAborted();
       if (this.#ended !== undefined) throw this.#ended.reason;
       // A repeat may wait beside its first attempt. Both must get the same records.

@@ -174,7 +174,7 @@ export class TopicReader implements Session {
     isAtEnd?: () => boolean,
   ): Promise<Record[] | NeedsPermit | undefined> {
     const { clock } = node.env;
-    for (const untilMs = clock.monotonicMs() + ms; ; ) {
+    for (const untilMs = clock.monotonicMs() + ms; ;) {
       caller.signal.throwIfAborted();
       if (this.#ended !== undefined) throw this.#ended.reason;
       const taken = this.#records.take(limit, permit);

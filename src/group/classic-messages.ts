@@ -87,11 +87,7 @@ export const refusedSync = (error: ProtocolError): SyncGroupResult => ({
 
 /** Kafka's names of the states. */
 export type ClassicState =
-  | 'Empty'
-  | 'PreparingRebalance'
-  | 'CompletingRebalance'
-  | 'Stable'
-  | 'Dead';
+  'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable' | 'Dead';
 
 export interface DescribedMember extends JoinedMember {
   readonly clientId: string;

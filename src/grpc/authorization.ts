@@ -1,8 +1,7 @@
 import { LoginError } from '../login/login.ts';
 
 export type Secret =
-  | { readonly name: string; readonly password: string }
-  | { readonly token: string };
+  { readonly name: string; readonly password: string } | { readonly token: string };
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 

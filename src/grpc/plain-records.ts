@@ -84,7 +84,7 @@ export function* portionsOf(
 
 function* batchesIn(pieces: readonly Uint8Array[]): Iterable<BatchView> {
   for (const piece of pieces) {
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       const size = batchSizeAt(piece, at);
       if (size <= 0) throw new CorruptError('a piece of a read is not whole batches');
       yield new BatchView(piece, at);

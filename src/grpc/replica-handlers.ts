@@ -6,11 +6,7 @@ import { orDenied } from './refusals.ts';
 import type { Translations } from './unary-calls.ts';
 
 type ReplicaMethod =
-  | 'reassignPartitions'
-  | 'describeReplicas'
-  | 'electLeaders'
-  | 'unregisterBroker'
-  | 'replaceBroker';
+  'reassignPartitions' | 'describeReplicas' | 'electLeaders' | 'unregisterBroker' | 'replaceBroker';
 
 const NO_PROGRESS = { logStartOffset: 0, logEndOffset: 0, sizeBytes: 0, replicas: [] };
 

@@ -162,7 +162,7 @@ function splitCommitted({ kafka: { batches, aborted }, from, to }: Stretch) {
 
 /** The first offset at which both lists have a batch. */
 function overlap(a: readonly BatchView[], b: readonly BatchView[]): number | undefined {
-  for (let [i, j] = [0, 0]; i < a.length && j < b.length; ) {
+  for (let [i, j] = [0, 0]; i < a.length && j < b.length;) {
     const offset = Math.max(a[i]!.baseOffset, b[j]!.baseOffset);
     if (a[i]!.nextOffset <= offset) i++;
     else if (b[j]!.nextOffset <= offset) j++;

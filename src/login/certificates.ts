@@ -47,7 +47,7 @@ export function subjectOf(certificate: Uint8Array, format: SubjectFormat = 'open
 function parseRules(text: string): Rule[] {
   const { key } = loginSettings.principalRules;
   const rules: Rule[] = [];
-  for (RULE.lastIndex = 0; RULE.lastIndex < text.trimEnd().length || rules.length === 0; ) {
+  for (RULE.lastIndex = 0; RULE.lastIndex < text.trimEnd().length || rules.length === 0;) {
     const rest = text.slice(RULE.lastIndex);
     const [whole, expression, replacement, letterCase] = RULE.exec(text) ?? [];
     if (whole === undefined)

@@ -2,12 +2,7 @@ import type { MetadataImage, TopicImage } from './image.ts';
 
 /** What the metadata can say of a topic's life. A topic that is created again has a new id. */
 export type TopicEventKind =
-  | 'created'
-  | 'deleted'
-  | 'undeleted'
-  | 'purged'
-  | 'restored'
-  | 'partitionsAdded';
+  'created' | 'deleted' | 'undeleted' | 'purged' | 'restored' | 'partitionsAdded';
 
 export interface TopicEvent {
   readonly kind: TopicEventKind;

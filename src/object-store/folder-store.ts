@@ -55,7 +55,7 @@ export class FolderStore implements Store {
         const { size } = await file.stat();
         const { start = 0, length = size } = range ?? {};
         const bytes = Buffer.allocUnsafeSlow(Math.max(0, Math.min(length, size - start)));
-        for (let at = 0; at < bytes.length; ) {
+        for (let at = 0; at < bytes.length;) {
           const { bytesRead } = await file.read(bytes, at, bytes.length - at, start + at);
           if (bytesRead === 0) return bytes.subarray(0, at);
           at += bytesRead;

@@ -177,7 +177,7 @@ export class S3Store implements Store {
     // The sample is the 1st, 2nd, 4th, 8th and so on.
     const isChecked = (bytes: number): boolean =>
       !samplesArchives || (bytes >= TIERING_BYTES && Number.isInteger(Math.log2(++count)));
-    for (let more: string | undefined = first; more !== undefined; ) {
+    for (let more: string | undefined = first; more !== undefined;) {
       const response = await this.#listPage(query + more, signal);
       const page = textOf(this.#check(response, 'list', folder));
       // Any web server answers with 200, and an empty list would say that there are no objects.

@@ -18,7 +18,7 @@ export async function findSchedule(
   id: string,
   call: CallOptions = {},
 ): Promise<ScheduleListing | undefined> {
-  for (let cursor: string | undefined; ; ) {
+  for (let cursor: string | undefined; ;) {
     const page = await admin.listSchedules(topic, { ...call, id, cursor });
     cursor = page.cursor;
     if (page.schedules.length > 0 || cursor === undefined) return page.schedules[0];

@@ -44,7 +44,7 @@ export class Balancer {
 
   /** Spreads and evens out replicas until no move gains anything. */
   *settle(): Planning {
-    for (let before = -1; before < this.#changes; ) {
+    for (let before = -1; before < this.#changes;) {
       before = this.#changes;
       yield* this.spread();
       yield* this.evenOut();

@@ -11,7 +11,7 @@ import { MAX_DECOMPRESSED_BYTES } from './record-times.ts';
 // Hot path: for a log that was not compacted it looks at one header.
 export function hasRecordFrom(pieces: readonly Uint8Array[], offset: number): boolean {
   for (const piece of pieces) {
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       const batch = new BatchView(piece, at);
       if (reaches(batch, offset)) return true;
       at += batch.sizeInBytes;
@@ -39,7 +39,7 @@ export function withoutEmptyBatches(pieces: readonly Uint8Array[]): Uint8Array[]
   const kept: Uint8Array[] = [];
   for (const [index, piece] of pieces.entries()) {
     let start = 0;
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       const end = at + Math.max(BATCH_HEADER_BYTES, batchSizeAt(piece, at));
       const isLast = end === piece.length && index === pieces.length - 1;
       if (recordCountAt(piece, at) === 0 && !isLast) {

@@ -24,7 +24,7 @@ export interface ClientBatchLimits {
  */
 export function splitBatches(bytes: Uint8Array): BatchView[] {
   const batches: BatchView[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const batch = new BatchView(bytes, at);
     batches.push(batch);
     at += batch.sizeInBytes;

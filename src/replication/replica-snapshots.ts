@@ -103,7 +103,7 @@ export class ReplicaSnapshotCopy {
 
   async #copy(leader: SeedService, file: ReplicaSnapshotFile): Promise<void> {
     const { name, bytes } = file;
-    for (let position = this.#copied.get(name) ?? 0; position < bytes && !this.#isOver(); ) {
+    for (let position = this.#copied.get(name) ?? 0; position < bytes && !this.#isOver();) {
       const { content } = await leader.readSeedFile({ source: this.#source, name, position });
       if (content.length === 0)
         throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, `the leader no longer has ${name}`);

@@ -217,7 +217,7 @@ export class Window {
     const wants = ({ dueMs, from }: LogRange): boolean => this.#reaches(dueMs, from);
     // All records between these two offsets have been offered.
     let [from, to] = [0, 0];
-    for (let next = ranges.find(to, maxBytes, wants); next !== undefined; ) {
+    for (let next = ranges.find(to, maxBytes, wants); next !== undefined;) {
       if (next.from > to) from = next.from;
       to = yield next;
       for (const range of ranges.within(from, to)) {

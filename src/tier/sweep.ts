@@ -49,7 +49,7 @@ export async function sweepTopic(
   ownership: Ownership,
 ): Promise<void> {
   const folder = topicFolder(topicId);
-  for (let count = REMOVED_PER_CHECK; count === REMOVED_PER_CHECK; ) {
+  for (let count = REMOVED_PER_CHECK; count === REMOVED_PER_CHECK;) {
     const names = [...(await bucket.list(folder, { limit: REMOVED_PER_CHECK })).keys()];
     await removeAll(bucket, folder, names, ownership);
     count = names.length;

@@ -156,7 +156,7 @@ class LiveAttack {
   }
 
   async run(inputs: number): Promise<void> {
-    for (let left = inputs; left > 0; ) {
+    for (let left = inputs; left > 0;) {
       if (this.#random.chance(SESSIONS / (SESSIONS + 1 / STREAMS))) {
         await this.#damagedSession();
         left--;

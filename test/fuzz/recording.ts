@@ -56,7 +56,7 @@ async function session(stranger: Stranger): Promise<void> {
 function framesOf(bytes: Buffer): Buffer[] {
   const PREFACE_BYTES = 24;
   const frames = [bytes.subarray(0, PREFACE_BYTES)];
-  for (let at = PREFACE_BYTES; at + 9 <= bytes.length; ) {
+  for (let at = PREFACE_BYTES; at + 9 <= bytes.length;) {
     const end = at + 9 + bytes.readUIntBE(at, 3);
     frames.push(bytes.subarray(at, end));
     at = end;

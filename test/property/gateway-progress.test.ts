@@ -126,7 +126,7 @@ async function busyQueue(distancesMs: Map<string, number>, spec = {}) {
   /** Takes jobs until each partition has given one, after the first ten answers. */
   async function takeFromAll({ limit = 1, workMs = 0, idleMs = 0, mostResponses = 40 }) {
     const partitions = new Set<number>();
-    for (let responses = 0; partitions.size < 3; ) {
+    for (let responses = 0; partitions.size < 3;) {
       expect(responses, `answers with jobs only of ${[...partitions]}`).toBeLessThan(mostResponses);
       const response = await run(begin('take', { node: 1, cursor, limit, waitMs: 1 }));
       ({ cursor } = response);

@@ -81,7 +81,7 @@ test.for([inStep, ...drawn].map((story) => [JSON.stringify(story), story]))(
       return sleep(jobMs);
     }
     async function call(node: number): Promise<void> {
-      for (let cursor = ''; !isOver; ) {
+      for (let cursor = ''; !isOver;) {
         const response = await begin('take', { node, cursor, limit: room, waitMs }).catch(
           (error) => {
             if (fault !== 'restart' || error.status?.code !== RpcCode.UNAVAILABLE) throw error;

@@ -562,7 +562,7 @@ export class ReplicationRun {
       }
       const found = new Map<number, number>();
       let text = '';
-      for (let at = log.logStartOffset; at < log.logEndOffset; ) {
+      for (let at = log.logStartOffset; at < log.logEndOffset;) {
         const read = await logs.run(Promise.resolve(log.read(at, 100_000, log.logEndOffset)));
         if (!read.ok) throw new Error(read.detail);
         for (const batch of batchesOf(read.batches)) {
@@ -604,7 +604,7 @@ export class ReplicationRun {
       if (log === undefined) continue;
       this.tombstoneDrops += log.tombstoneDrops;
       const newest = new Map<string, Promised>();
-      for (let at = log.logStartOffset; at < log.logEndOffset; ) {
+      for (let at = log.logStartOffset; at < log.logEndOffset;) {
         const read = await logs.run(Promise.resolve(log.read(at, 100_000, log.logEndOffset)));
         if (!read.ok) throw new Error(read.detail);
         for (const { baseOffset, recordCount, maxTimestamp } of batchesOf(read.batches)) {
@@ -666,7 +666,7 @@ const isRunning = ({ machine }: LogWorld): boolean =>
 
 function* batchesOf(pieces: readonly Uint8Array[]): Generator<BatchView> {
   for (const piece of pieces) {
-    for (let position = 0; position < piece.length; ) {
+    for (let position = 0; position < piece.length;) {
       const batch = new BatchView(piece, position);
       yield batch;
       position += batch.sizeInBytes;

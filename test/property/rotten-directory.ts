@@ -359,7 +359,7 @@ export async function restore(
 export function batchesOf(pieces: readonly Uint8Array[]): BatchView[] {
   const batches: BatchView[] = [];
   for (const piece of pieces) {
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       const batch = new BatchView(piece, at);
       batches.push(batch);
       at += batch.sizeInBytes;

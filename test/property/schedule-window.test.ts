@@ -122,7 +122,7 @@ class Shard {
     const lister = new ShardLister({ timers: { nextTurn: (run) => run() } } as never);
     const request = { topicId: TOPICS[0], prefix: 't', id: '', maxBytes: READ_BYTES };
     const listed: string[] = [];
-    for (let position = ''; position !== undefined; ) {
+    for (let position = ''; position !== undefined;) {
       const asked = { ...request, repeating, limit, position };
       const page = await lister.list({ read } as never, this.window, asked);
       listed.push(...page.schedules.map(({ id }) => `t/${id}`));

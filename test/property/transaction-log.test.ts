@@ -48,7 +48,7 @@ function outcomes(entries: readonly Entry[]): {
 async function committedOf(world: LogWorld, maxBytes: number): Promise<string[]> {
   const { log } = world;
   const [filtered, listed]: [string[], string[]] = [[], []];
-  for (let from = log.logStartOffset; from < log.lastStableOffset; ) {
+  for (let from = log.logStartOffset; from < log.lastStableOffset;) {
     const aborted = log.abortedBatches;
     const read = await world.run(Promise.resolve(log.read(from, maxBytes, log.lastStableOffset)));
     if (!read.ok) throw new Error(read.detail);

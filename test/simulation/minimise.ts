@@ -9,7 +9,7 @@ export async function withoutNeedless<T>(
 ): Promise<readonly T[]> {
   let left = all;
   let size = left.length;
-  for (let run = 0; run < runs && size > 0; ) {
+  for (let run = 0; run < runs && size > 0;) {
     let isSmaller = false;
     for (let at = 0; at < left.length && run < runs; run++) {
       const without = left.toSpliced(at, size);

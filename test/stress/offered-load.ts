@@ -88,7 +88,7 @@ export class OfferedLoad {
   async openLoop(perSecond: number, ms: number): Promise<Phase> {
     const phase = this.#begin();
     const startMs = performance.now();
-    for (let due = 0; ; ) {
+    for (let due = 0; ;) {
       const elapsedMs = performance.now() - startMs;
       if (elapsedMs >= ms) break;
       for (; due < (elapsedMs / 1_000) * perSecond; due++) {

@@ -36,11 +36,7 @@ export type ProduceAction =
  * What happens to a request with appends. `drop after` ends the stream in place of the next answer.
  */
 export type AppendAction =
-  | 'answer'
-  | 'drop before'
-  | 'drop after'
-  | 'ignore'
-  | { readonly error: ProtocolError };
+  'answer' | 'drop before' | 'drop after' | 'ignore' | { readonly error: ProtocolError };
 
 /** The two directions of a stream. A filter decides what passes. */
 interface Ways {

@@ -31,7 +31,7 @@ test('mutants use only names that exist', () => {
   symlinkSync(join(ROOT, 'node_modules'), join(folder.path, 'node_modules'), 'junction');
   const tsc = [join(ROOT, 'node_modules/typescript/bin/tsc'), '--noEmit', '--pretty', 'false'];
   let output = '';
-  for (let left = allMutants(); left.length > 0; ) {
+  for (let left = allMutants(); left.length > 0;) {
     const others = plant(left, folder.path);
     expect(others, 'these have no place in the sources').not.toEqual(left);
     left = others;

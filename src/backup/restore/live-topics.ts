@@ -51,7 +51,7 @@ export async function* liveBatches(
   const { startOffset, endOffset, open, copiedEpoch } = end;
   const first = copied === undefined || copied.lastEpoch === copiedEpoch ? from : 0;
   const opened = new Map(open.map((each) => [each.producerId, each.firstOffset]));
-  for (let fromOffset = Math.max(first, startOffset); fromOffset < endOffset; ) {
+  for (let fromOffset = Math.max(first, startOffset); fromOffset < endOffset;) {
     const request = { place, fromOffset, endOffset, maxBytes: READ_BYTES };
     const { batches } = await cluster.call(leader, backupMethods.readBatches, request);
     for (const batch of splitBatches(batches)) {

@@ -54,7 +54,7 @@ async function send(
   restoreEpoch: number,
 ): Promise<void> {
   const request = { topic, topicId: Buffer.from(topicId, 'base64url'), serial: 0, restoreEpoch };
-  for (let entries = all; entries.length > 0; ) {
+  for (let entries = all; entries.length > 0;) {
     const sent = entries;
     const refusals = await cluster.retry(async () => {
       const response = await cluster.callAny(scheduleMethod, { ...request, entries: sent });

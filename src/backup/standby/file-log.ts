@@ -145,7 +145,7 @@ export class FileLog {
   }
 
   async *#records(from: number, endOffset: number): AsyncIterable<RecordCursor> {
-    for (let fromOffset = from; fromOffset < endOffset; ) {
+    for (let fromOffset = from; fromOffset < endOffset;) {
       const request = { fromOffset, endOffset, maxBytes: this.#pieceBytes };
       const { batches } = await callLeader(
         this.#cluster,

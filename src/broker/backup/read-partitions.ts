@@ -116,7 +116,7 @@ export async function readBatches(
   const pieces: Uint8Array[] = [];
   const releases: (() => void)[] = [];
   try {
-    for (let from = offset(fromOffset), bytes = 0; from < endOffset && bytes < wanted; ) {
+    for (let from = offset(fromOffset), bytes = 0; from < endOffset && bytes < wanted;) {
       const aborted = log.abortedBatches;
       const read = await partition.read(from, {
         purpose: 'sequential',

@@ -20,15 +20,7 @@ export const configTypes: { readonly [name in ConfigType]: number } = {
 };
 
 export type ConfigType =
-  | 'BOOLEAN'
-  | 'STRING'
-  | 'INT'
-  | 'SHORT'
-  | 'LONG'
-  | 'DOUBLE'
-  | 'LIST'
-  | 'CLASS'
-  | 'PASSWORD';
+  'BOOLEAN' | 'STRING' | 'INT' | 'SHORT' | 'LONG' | 'DOUBLE' | 'LIST' | 'CLASS' | 'PASSWORD';
 
 /** The value that one source gives to a setting. */
 export interface ConfigSynonym<Source = ConfigSource> {

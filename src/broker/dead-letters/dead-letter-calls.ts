@@ -112,7 +112,7 @@ export class DeadLetterCalls {
       .sort((a, b) => a.partition - b.partition || a.offset - b.offset);
     let [count, eraseMarkers, position] = [0, 0, 0];
     for (const [partition, own] of Map.groupBy(deadLetters, (each) => each.partition))
-      for (let left = own.map(({ id }) => id); left.length > 0; ) {
+      for (let left = own.map(({ id }) => id); left.length > 0;) {
         signal.throwIfAborted();
         const place = this.#placeOf(name, topic, partition);
         const done = await this.#peers

@@ -144,7 +144,7 @@ export class DeadLetterLog {
     from: number,
     settled: readonly OffsetRange[],
   ): Promise<RecordCursor | undefined> {
-    for (let at = from; ; ) {
+    for (let at = from; ;) {
       const cursor = await this.#recordFrom(firstOutside(settled, at));
       if (cursor === undefined || firstOutside(settled, cursor.offset) === cursor.offset)
         return cursor;

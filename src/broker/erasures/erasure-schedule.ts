@@ -17,8 +17,7 @@ const WARN_AFTER_MS = 60_000;
 
 /** A success has its time by the wall clock, and a failure by the monotonic one. */
 type Attempt =
-  | { readonly beganMs: number }
-  | { readonly failingSinceMs: number; readonly retryMs: number };
+  { readonly beganMs: number } | { readonly failingSinceMs: number; readonly retryMs: number };
 
 export interface ErasureScheduleDeps {
   readonly clock: Clock;

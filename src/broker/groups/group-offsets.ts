@@ -71,8 +71,7 @@ export interface StableQuery {
 
 /** The offset of a group for a partition, or the word that it is about to change. */
 export type StableOffset =
-  | PartitionOffset
-  | { readonly partition: TopicPartition; readonly isPending: true };
+  PartitionOffset | { readonly partition: TopicPartition; readonly isPending: true };
 
 /** One entry of the log takes this many deletions. They fit even with the longest names. */
 const DELETIONS_AT_A_TIME = 100;
@@ -431,7 +430,7 @@ export class GroupOffsets {
 
   /** Writes deletions in entries of bounded size, until there are none left. */
   async #delete(deletions: (state: GroupState) => readonly GroupRecord[]): Promise<void> {
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       isDone = await this.#runtime.write((state) => {
         const records = deletions(state);
         const isLast = records.length <= DELETIONS_AT_A_TIME;

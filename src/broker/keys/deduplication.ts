@@ -50,7 +50,7 @@ export async function findOriginal(
 ): Promise<Original | null | undefined> {
   // A record that is not committed may be lost, and then its repeat was no duplicate.
   await keyed.committed(offsetOf(newest));
-  for (let pointer: Pointer | undefined = newest; pointer !== undefined; ) {
+  for (let pointer: Pointer | undefined = newest; pointer !== undefined;) {
     const offset = offsetOf(pointer);
     const timestampMs = await plainRecordTime(keyed.partition, offset);
     if ((await keyed.tables()) !== tables) return undefined;

@@ -115,7 +115,7 @@ export async function readAppend(
 ): Promise<{ readonly records: KeyRecord[]; readonly endOffset: number }> {
   let records: KeyRecord[] = [];
   let copier: number | undefined;
-  for (let from = at; ; ) {
+  for (let from = at; ;) {
     const read = await readFrom(partition, from, ONE_BATCH, (offset) => Math.max(offset, from));
     copier ??= read.producerId;
     if (count === undefined && read.producerId !== copier) return { records, endOffset: from };

@@ -179,7 +179,7 @@ export class ErasureGate {
     await undefined;
     while (this.#heldMarkers.size > 0 && !signal.aborted) {
       try {
-        for (const left = [...this.#heldMarkers]; left.length > 0; )
+        for (const left = [...this.#heldMarkers]; left.length > 0;)
           await this.#free(left.splice(0, MARKERS_AT_A_TIME));
         this.#retrier.succeeded();
       } catch (error) {

@@ -88,7 +88,7 @@ async function unreadRecords(
   const end = source.readableEnd('read_committed');
   const unread = [...offsets].filter((offset) => offset >= jobs.nextOffset && offset < end);
   const found = new Set<number>();
-  for (let left = unread.map((offset) => newJob(offset, undefined)); left.length > 0; ) {
+  for (let left = unread.map((offset) => newJob(offset, undefined)); left.length > 0;) {
     const { offers, unread } = await records.find(left);
     for (const { job } of offers) found.add(job.offset);
     left = unread;

@@ -72,7 +72,7 @@ export class ShardLister {
       if (isFull(page)) return page.schedules.at(-1)?.id ?? page.position;
       // The schedule may tick or be cancelled during any read, and compaction may then remove its
       // record.
-      for (let at = -1; !found.has(key) && (repeats.get(key)?.offset ?? at) > at; ) {
+      for (let at = -1; !found.has(key) && (repeats.get(key)?.offset ?? at) > at;) {
         at = repeats.get(key)!.offset;
         await this.#read(page, at as Offset, 1, ({ key: name, value }, offset) => {
           const each = textOf(name);

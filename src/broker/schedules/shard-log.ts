@@ -136,7 +136,7 @@ export class ScheduleLog {
     const { startOffset } = this;
     let readBytes = 0;
     try {
-      for (let from = this.startOffset; from < this.endOffset; ) {
+      for (let from = this.startOffset; from < this.endOffset;) {
         await nextTurn(this.#deps.timers);
         const { next, bytes } = await this.#readBatches(from, READ_BYTES, take);
         [from, readBytes] = [next, readBytes + bytes];
@@ -157,7 +157,7 @@ export class ScheduleLog {
     const offer: Visit = ({ key, value }, offset) => window.offer(key, value, offset);
     const reads = window.refill(READ_BYTES);
     let bytes = 0;
-    for (let wanted = reads.next(); !wanted.done; ) {
+    for (let wanted = reads.next(); !wanted.done;) {
       await nextTurn(this.#deps.timers);
       const read = await this.read(wanted.value.from as Offset, wanted.value.bytes, offer);
       bytes += read.bytes;

@@ -79,7 +79,7 @@ export class TransactionGate {
 
   async #serve(partition: Partition, line: Write[], onEmpty: () => void): Promise<void> {
     try {
-      for (let requests = 1; line.length > 0; ) {
+      for (let requests = 1; line.length > 0;) {
         const { claim } = line[0]!;
         let refusal: Refusal | null = null;
         if (!isOpen(partition, claim)) {

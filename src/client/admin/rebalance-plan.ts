@@ -50,7 +50,7 @@ export function* planMoves(
     if (!isFirst && balancer.changed.size === 0) break;
     yield* exchangeReplicas(layout);
   }
-  for (let isEven = false; !isEven; ) {
+  for (let isEven = false; !isEven;) {
     const balancer = new Balancer(layout);
     yield* balancer.evenOutLeaders();
     isEven = balancer.changed.size === 0;

@@ -54,7 +54,7 @@ export function tierMethods(calls: AdminCalls, admin: Admin): TierMethods {
       const damaged: DamagedObject[] = [];
       let bytes = 0;
       const needed = new Map<string, boolean>();
-      for (let fromOffset: number | undefined = 0; fromOffset !== undefined; ) {
+      for (let fromOffset: number | undefined = 0; fromOffset !== undefined;) {
         const found: VerifyTierResponse = await calls.call(
           adminMethods.verifyTier,
           { topic, partition, fromOffset, quick },

@@ -9,7 +9,7 @@ export async function* topicPages(
   options: CallOptions = {},
 ): AsyncIterable<TopicDescription[]> {
   const listed = await admin.listTopics(options);
-  for (let at = 0; at < listed.length; ) {
+  for (let at = 0; at < listed.length;) {
     const names: string[] = [];
     for (let count = 0; at < listed.length && count < PAGE_PARTITIONS; at++) {
       names.push(listed[at]!.name);

@@ -31,9 +31,7 @@ export type TopicChoice =
  * when it returns, and ends if it throws.
  */
 export type OnUnreadable =
-  | 'fail'
-  | 'skip'
-  | ((record: ConsumerRecord, error: VarveError) => unknown);
+  'fail' | 'skip' | ((record: ConsumerRecord, error: VarveError) => unknown);
 
 /** Options of a consumer without a group. */
 export interface ConsumerOptions<

@@ -113,7 +113,7 @@ export class TokenChannel implements Channel {
     const token = this.#tokens.current;
     const isNeeded = (): boolean =>
       this.#streamCount > 0 && token === this.#tokens.current && !signal.aborted;
-    for (const retry = new Retry(this.#env, { signal }); isNeeded(); ) {
+    for (const retry = new Retry(this.#env, { signal }); isNeeded();) {
       try {
         await call(this.#inner, adminMethods.getCapabilities, {}, PROBE);
         return;

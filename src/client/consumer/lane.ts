@@ -201,7 +201,7 @@ export const decompressedBytesOf = (fetched: FetchedBatch | undefined): number =
 /** Throws `CorruptError` if the bytes are not whole batches. */
 function lastBatchOf(bytes: Uint8Array): BatchView {
   let last = 0;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     last = at;
     const size = batchSizeAt(bytes, at);
     if (size <= 0)

@@ -22,8 +22,7 @@ export interface LookupPartition extends TopicPartition {
 
 /** With `last`, a `timestampMs` counts back from that time instead of from the end. */
 export type LookupPosition =
-  | StartPosition
-  | { readonly last: number; readonly timestampMs: number };
+  StartPosition | { readonly last: number; readonly timestampMs: number };
 
 type Spec = Omit<OffsetQuery, 'topic' | 'partition' | 'topicId'>;
 type Query = TopicPartition & Spec & { readonly topicId: string | undefined };

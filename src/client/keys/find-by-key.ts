@@ -105,7 +105,7 @@ async function findIn(
 ): Promise<Found[]> {
   const { partition, limit, backwards } = search;
   const found: Found[] = [];
-  for (let more = true; more && found.length < limit; ) {
+  for (let more = true; more && found.length < limit;) {
     const last = found.at(-1)?.offset;
     const rest = last === undefined ? {} : backwards ? { before: last } : { after: last };
     const page = await topic.read(

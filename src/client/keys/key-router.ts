@@ -56,7 +56,7 @@ export class KeyRouter {
     deadline: Deadline,
   ): Promise<Response> {
     const { item } = call;
-    for (let retry: Retry | undefined; ; ) {
+    for (let retry: Retry | undefined; ;) {
       deadline.check();
       const stream = this.streamFor(kind, item);
       const outcome =

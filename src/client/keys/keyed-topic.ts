@@ -80,7 +80,7 @@ export class KeyedTopic {
   }
 
   async open(deadline: Deadline): Promise<OpenTopic> {
-    for (const retry = new Retry(this.client.deps.env); this.#opened === undefined; ) {
+    for (const retry = new Retry(this.client.deps.env); this.#opened === undefined;) {
       deadline.check();
       this.#opening ??= this.#describe().finally(() => {
         this.#opening = undefined;

@@ -70,7 +70,7 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
     onlyKnown('`watch`', options, { signal: true });
     const encoded = this.#topic.codec.key(key);
     const cutShort = loopGuard();
-    for (let seen: Version | undefined; ; ) {
+    for (let seen: Version | undefined; ;) {
       const after = seen === 'none' ? undefined : seen;
       const query = seen === undefined ? {} : { after, maxWaitMs: POLLS.waitMs };
       const page = await this.#topic.poll(encoded, query, options.signal);

@@ -157,7 +157,7 @@ export class Outbox {
   async flush(): Promise<void> {
     const { accumulator, calls } = this.#parts;
     // Records that are taken back from their batches begin again as calls.
-    for (let withdrawn = -1; withdrawn !== accumulator.withdrawnCount; ) {
+    for (let withdrawn = -1; withdrawn !== accumulator.withdrawnCount;) {
       withdrawn = accumulator.withdrawnCount;
       this.#sender.wake();
       await Promise.all([accumulator.flush(), calls.flush()]);

@@ -273,7 +273,7 @@ export class PartitionQueue {
 
   /** Fails batches older than the delivery timeout. Returns the time of the next expiry. */
   expire(nowMs: number): number {
-    for (let first = this.#sent[0]; first !== undefined && this.#expiryOf(first) <= nowMs; ) {
+    for (let first = this.#sent[0]; first !== undefined && this.#expiryOf(first) <= nowMs;) {
       // A response that still comes is ignored: the batch is settled then.
       if (first.isInFlight) {
         first.mayBeStored = true;
@@ -284,7 +284,7 @@ export class PartitionQueue {
       first = this.#sent[0];
     }
     this.#settle();
-    for (let first = this.#waiting[0]; first !== undefined && this.#expiryOf(first) <= nowMs; ) {
+    for (let first = this.#waiting[0]; first !== undefined && this.#expiryOf(first) <= nowMs;) {
       this.#waiting.shift();
       first.fail(this.#timedOut());
       first = this.#waiting[0];

@@ -16,7 +16,7 @@ export const transactionCommandIn = (script: string): string | undefined =>
 /** The script with a blank for each comment, literal and quoted name. */
 function codeOf(script: string): string {
   let code = '';
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const opener = find(OPENER, script, at);
     if (opener === null) return code + script.slice(at);
     code += `${script.slice(at, opener.index)} `;

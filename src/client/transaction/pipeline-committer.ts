@@ -101,7 +101,7 @@ export class PipelineCommitter implements Committer {
   async #commitAll(partitions: readonly HeldPartition[]): Promise<void> {
     const { transactor, clock, logger, group } = this.#deps;
     let ends: ReadonlyMap<HeldPartition, number> | undefined;
-    for (let isCut = true; isCut && !this.#isOver; ) {
+    for (let isCut = true; isCut && !this.#isOver;) {
       const writes = await transactor.begin();
       const beganMs = clock.monotonicMs();
       // Offsets, results and member are taken in one turn. Handlers go on meanwhile, and the

@@ -11,7 +11,7 @@ export function previousTickMs(
   if (everyMs !== undefined) return dueMs - everyMs;
   // A binary search, since cron only looks ahead. Ticks are at least a second apart.
   let previous: number | undefined;
-  for (let [low, high] = [dueMs - MAX_GAP_MS, dueMs]; high - low >= 1_000; ) {
+  for (let [low, high] = [dueMs - MAX_GAP_MS, dueMs]; high - low >= 1_000;) {
     const middle = Math.floor((low + high) / 2);
     const next = nextCronTime(cron, timeZone, middle);
     if (typeof next === 'number' && next > middle && next < dueMs) [previous, low] = [next, next];

@@ -15,7 +15,7 @@ export async function* framesOf(socket: Socket, onBytes: () => void): AsyncGener
   let [target, filled] = [size, 0];
   for await (const chunk of socket as AsyncIterable<Buffer>) {
     onBytes();
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const copied = chunk.copy(target, filled, at);
       [at, filled] = [at + copied, filled + copied];
       if (filled < target.length) break;

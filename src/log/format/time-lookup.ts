@@ -20,7 +20,7 @@ export function findByTime(
   timestampMs: number,
   from: Offset,
 ): TimedOffset | undefined {
-  for (let at = 0; at < batches.length; ) {
+  for (let at = 0; at < batches.length;) {
     const batch = new BatchView(batches, at);
     at += batch.sizeInBytes;
     if (batch.lastOffset < from || latestTimestampOf(batch) < timestampMs) continue;

@@ -39,7 +39,7 @@ export async function* scan(
   readAt: (from: Offset) => LogReadOutcome | Promise<LogReadOutcome>,
   options: ScanOptions,
 ): AsyncGenerator<ScannedBatches> {
-  for (let from = offset(options.from); from < options.to; ) {
+  for (let from = offset(options.from); from < options.to;) {
     const read = await readAt(from);
     if (!read.ok) throw errorOf(read);
     const { batches, bytes, nextOffset } = read;

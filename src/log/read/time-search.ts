@@ -92,7 +92,7 @@ export class TimeSearch {
   ): Promise<TimedBatch | undefined> {
     let largest: TimedBatch | undefined;
     for await (const { batches } of this.#pieces(range, intervalBytes)) {
-      for (let at = 0; at < batches.length; ) {
+      for (let at = 0; at < batches.length;) {
         const batch = new BatchView(batches, at);
         at += batch.sizeInBytes;
         const { logStartOffset } = this.#state;
@@ -114,7 +114,7 @@ export class TimeSearch {
     { from: first, to, endOffset }: SearchRange,
     intervalBytes: number,
   ): AsyncGenerator<{ readonly batches: Uint8Array; readonly from: Offset }> {
-    for (let from = first; ; ) {
+    for (let from = first; ;) {
       // During a read the log start may have risen, or the end may have been truncated.
       from = offset(Math.max(from, this.#state.logStartOffset));
       if (from >= Math.min(to, this.#state.logEndOffset)) return;

@@ -58,7 +58,7 @@ export function appendsOf(
     let append: SourceEvent[] | undefined;
     let bytes = 0;
     let mayRepeat = false;
-    for (const cursor = cursorOf(batch); cursor.advance(); ) {
+    for (const cursor = cursorOf(batch); cursor.advance();) {
       let event = eventAt(cursor, cursor.offset);
       const isFirst = beginsAppend(event);
       isPlain &&= !isFirst;

@@ -201,7 +201,7 @@ export class StoreCopy {
     const filling = await this.#begin();
     this.step = 'copying';
     // Writers that are faster than the copy would keep it from ever ending.
-    for (let before = Number.POSITIVE_INFINITY; ; ) {
+    for (let before = Number.POSITIVE_INFINITY; ;) {
       const count = await this.#copyTo(filling, await endsOf(old));
       if (count <= SHORT_REST || count >= before) break;
       before = count;

@@ -187,7 +187,7 @@ const claimsCodec: EntryCodec<Claims> = {
 
   read(reader) {
     const partitions: PartitionClaims[] = [];
-    for (let count = 0; reader.hasMore; ) {
+    for (let count = 0; reader.hasMore;) {
       const tag = reader.tag();
       if (tag !== bytesTag(1)) {
         reader.skip(tag);

@@ -24,7 +24,7 @@ export class MessageAssembler {
   /** Returns the messages that end in `data`, frames included. Throws if one is too large. */
   write(data: Buffer): Buffer[] {
     const messages: Buffer[] = [];
-    for (let at = 0; at < data.length; ) {
+    for (let at = 0; at < data.length;) {
       const copied = data.copy(this.#target, this.#filled, at);
       at += copied;
       this.#filled += copied;

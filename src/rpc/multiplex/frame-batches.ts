@@ -46,7 +46,7 @@ export function decodeFrames(message: Uint8Array): Frame[] {
   const outer = decodeFrame(message);
   if (outer.kind !== FrameKind.batch) return [outer];
   const frames = [];
-  for (const reader = new ByteReader(outer.message); reader.remaining > 0; ) {
+  for (const reader = new ByteReader(outer.message); reader.remaining > 0;) {
     if (frames.length === MAX_FRAMES)
       throw new CorruptError(`a batch has more than ${MAX_FRAMES} frames`);
     frames.push(decodeFrame(reader.view(reader.uvarint())));

@@ -35,7 +35,7 @@ function expectInKeyOrder(who: string, got: Iterable<string>, sent: readonly str
 /** Waits for so many different lines, for as long as more come. */
 async function untilPrinted(program: RunningProgram, count: number): Promise<void> {
   const seen = new Set<string>();
-  for (let at = 0; seen.size < count; ) {
+  for (let at = 0; seen.size < count;) {
     await program.until(`more than ${seen.size} of ${count} lines`, () => {
       const before = seen.size;
       while (at < program.lines.length) seen.add(program.lines[at++]!);

@@ -30,7 +30,7 @@ async function create(server: string, topics: ReadonlyMap<string, number>): Prom
   const request = [int32(topics.size), ...each, int32(10_000), int8(0)];
   const created = await ask(server, CREATE_TOPICS, 2, request);
   // Throttle time, number of topics, and of each the name, the error and its message.
-  for (let at = 8; at < created.length; ) {
+  for (let at = 8; at < created.length;) {
     at += 2 + created.readInt16BE(at);
     const error = created.readInt16BE(at);
     if (error !== 0) throw new Error(`a topic cannot be created: error ${error}`);

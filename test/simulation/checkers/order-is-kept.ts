@@ -53,7 +53,7 @@ function swaps(partition: string, sends: readonly Send[]): string[] {
   let count = 0;
   let newest: Send | undefined;
   for (const send of sends.toSorted((a, b) => a.invokedMs - b.invokedMs)) {
-    for (let next = settled[count]; next !== undefined && next.settledMs < send.invokedMs; ) {
+    for (let next = settled[count]; next !== undefined && next.settledMs < send.invokedMs;) {
       if (newest === undefined || next.offset > newest.offset) newest = next;
       next = settled[++count];
     }

@@ -13,7 +13,7 @@ export async function eraseKeys(scene: KeyScene, client: Client): Promise<void> 
   const { keys } = scene;
   const random = scene.random.fork('eraser');
   const reader = new LibraryUser(client, keys, random);
-  for (let count = 0; !scene.isOver(); ) {
+  for (let count = 0; !scene.isOver();) {
     const key = drawKey(scene, random);
     if (partitionOfKey(EVENTS, key) !== ERASED_PARTITION) continue;
     const expected = random.chance(0.3) ? await reader.read(EVENTS, key) : undefined;

@@ -109,7 +109,7 @@ export async function producePlainly(scene: KeyScene, client: Client): Promise<v
       passingCodeOf(error);
     }
   };
-  for (let count = 0; !scene.isOver(); ) {
+  for (let count = 0; !scene.isOver();) {
     const topic = random.pick(KEY_TOPICS);
     const writes = Array.from({ length: random.pick([1, 1, 6]) }, () => {
       const id = `plain/${count++}`;

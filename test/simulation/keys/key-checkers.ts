@@ -112,7 +112,7 @@ function* appendsAreWhole(history: KeyHistory, log: KeyedLog): Iterable<string> 
     const index = unsure.findIndex(({ records }) => records[0]!.key === key);
     return index < 0 ? undefined : unsure.splice(index, 1)[0];
   };
-  for (let at = 0; at < log.records.length; ) {
+  for (let at = 0; at < log.records.length;) {
     const first = log.records[at]!;
     const records = (byId.get(first.id ?? '') ?? takeUnsure(first))?.records;
     const isWhole = records?.every(({ key, value }, index) => {

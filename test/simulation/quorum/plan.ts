@@ -67,13 +67,7 @@ export interface PlannedFault {
 }
 
 export type CommandKind =
-  | 'create'
-  | 'delete'
-  | 'configure'
-  | 'allocate'
-  | 'register'
-  | 'read'
-  | 'read elsewhere';
+  'create' | 'delete' | 'configure' | 'allocate' | 'register' | 'read' | 'read elsewhere';
 
 export interface PlannedCommand {
   /** Each does its commands one after another. */

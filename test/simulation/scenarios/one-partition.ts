@@ -66,7 +66,7 @@ export async function written({ voters = [4], configs = {} } = {}) {
       if (leader === undefined) return undefined;
       const { log } = replica(leader);
       let text = '';
-      for (let from = log.logStartOffset; from < log.highWatermark; ) {
+      for (let from = log.logStartOffset; from < log.highWatermark;) {
         const read = await cluster.run(Promise.resolve(log.read(from, 1, log.highWatermark)));
         text += Buffer.concat(read.batches).toString('latin1');
         from = read.nextOffset;

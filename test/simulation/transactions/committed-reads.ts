@@ -102,7 +102,7 @@ export async function readReplica(
   const { abortedBatches, lastStableOffset: end, highWatermark, logEndOffset } = log;
   if (highWatermark < logEndOffset) throw new ApiError(Errors.OFFSET_NOT_AVAILABLE);
   const items: ReadRecord[] = [];
-  for (let from = log.logStartOffset; from < end; ) {
+  for (let from = log.logStartOffset; from < end;) {
     const read = await log.read(from, 1 << 20, end);
     if (!read.ok) throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, read.detail);
     for (const batch of (abortedBatches?.leaveOut(read, from) ?? read).batches.flatMap(

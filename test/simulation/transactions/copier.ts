@@ -51,10 +51,7 @@ export async function copyLedger(
         isEnded = true;
       });
     // The last pipelines finish the work.
-    for (
-      let left = random.between(1, 30);
-      !isEnded && !isDone() && (left-- > 0 || scene.isOver());
-    )
+    for (let left = random.between(1, 30); !isEnded && !isDone() && (left-- > 0 || scene.isOver());)
       await sleep(scene, 10);
     const fate = random.pick(['closed', 'killed', 'cut off']);
     calls.count(`pipelines ${fate}`);

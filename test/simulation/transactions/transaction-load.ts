@@ -345,7 +345,7 @@ export class TransactionLoad implements ClusterLoad {
 
   async #readStored(partition: number): Promise<StoredBatch[]> {
     const batches: StoredBatch[] = [];
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const place = { topic: LEDGER, partition, offset, maxBytes: 1 << 20 };
       const { items, next, highWatermark } = await this.#sure(
         `${LEDGER}-${partition}`,

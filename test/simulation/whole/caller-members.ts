@@ -57,7 +57,7 @@ function startCaller(company: Company, member: CallingMember): Running {
   const live = async (): Promise<void> => {
     let last = { cursor: '', failed: [] as FailedJob[] };
     let finished: Entry[] = [];
-    for (let staysOn = true; staysOn; ) {
+    for (let staysOn = true; staysOn;) {
       member.onAsk?.();
       const terms = { limit: callers.pick([1, 3, 100]), waitMs: callers.pick([20, 500]) };
       const request = { ...subject, ...last, ...terms, leaseMs: LEASE_MS };

@@ -7,7 +7,7 @@ import type { Topic } from './model.ts';
 async function readOn(company: Company, fields: object, from = '') {
   const caller = new Caller(company, 'shop');
   const records: Record[] = [];
-  for (let cursor = from; ; ) {
+  for (let cursor = from; ;) {
     const limit = company.callers.pick([1, 3, 0]);
     const response = await caller.ask('read', { ...fields, cursor, limit });
     ({ cursor } = response);

@@ -72,7 +72,7 @@ export async function passDays(company: Company, days: number): Promise<void> {
 async function letStatesBeSwept(company: Company): Promise<void> {
   const epochs = (): string =>
     `${topicByName(company.image, QUEUE_STATE_TOPIC)!.partitions.map((one) => one.leaderEpoch)}`;
-  for (let calmSeconds = 0; calmSeconds < 62; ) {
+  for (let calmSeconds = 0; calmSeconds < 62;) {
     const before = epochs();
     await company.pause(1_000);
     calmSeconds = company.world.isHealed && epochs() === before ? calmSeconds + 1 : 0;

@@ -79,7 +79,7 @@ export async function gatewayWorld(partitionCount = 1, options: ClusterOptions =
     /** The values of all answers up to the first empty one, and its cursor. */
     async drain(name, fields = {}) {
       const values: string[] = [];
-      for (let { cursor = '' } = fields; ; ) {
+      for (let { cursor = '' } = fields; ;) {
         const response = await ask(name, { ...fields, cursor });
         ({ cursor } = response);
         if (valuesOf(response).length === 0) return { values, cursor };

@@ -152,7 +152,7 @@ test('readers that wait for a turn within a backlog take no memory from members'
   using _ = withSlowCallers();
   async function readAll() {
     const offsets = [];
-    for (let cursor = ''; offsets.length < 4; ) {
+    for (let cursor = ''; offsets.length < 4;) {
       const response = await begin('read', { cursor });
       offsets.push(...response.records.map(({ offset }) => offset));
       ({ cursor } = response);

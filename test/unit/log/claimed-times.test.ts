@@ -82,7 +82,7 @@ describe('segments of a version that believed such headers', () => {
       const base = name.slice(0, 20);
       const bytes = await world.run(files.readFile(`${FOLDER}/${name}`));
       const indexes = new SegmentIndexes(offset(Number(base)));
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         const batch = new BatchView(bytes, at);
         claimFirst(batch.bytes);
         indexes.add(at, batch.lastOffset, batch.maxTimestamp, 100);

@@ -208,7 +208,7 @@ export class LogWorld {
 
 function splitPiece(piece: Uint8Array): Uint8Array[] {
   const batches: Uint8Array[] = [];
-  for (let at = 0; at < piece.length; ) {
+  for (let at = 0; at < piece.length;) {
     const batch = new BatchView(piece, at);
     batches.push(batch.bytes.slice());
     at += batch.sizeInBytes;

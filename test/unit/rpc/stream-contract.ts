@@ -375,7 +375,7 @@ export function streamContract(makeTransport: MakeTransport, { isCarried = false
         to.stream.pause();
         let sent = 0;
         // What sits between the two is used up first: windows and buffers of the sockets.
-        for (let stuck = 0; stuck < 200; ) {
+        for (let stuck = 0; stuck < 200;) {
           const drains = from.side.drains;
           sent = fill(from.stream, sent);
           for (stuck = 0; stuck < 200 && from.side.drains === drains; stuck++) await nextTurn();

@@ -270,7 +270,7 @@ test('a rate changes at once, and a reader that has gone leaves little before th
     );
   await setRate(100_000);
   const startMs = servers.scheduler.nowMs;
-  for (let at = 0; at < 50; )
+  for (let at = 0; at < 50;)
     at = (await run(Promise.resolve(replica().log.read(at, 1e6, 150, 'sequential')))).nextOffset;
   expect(servers.scheduler.nowMs - startMs).toBeGreaterThan(7_000);
   reads.length = 0;
@@ -291,7 +291,7 @@ test('a read of a key is no replay where one has passed long ago', async () => {
     configs: { 'key.index': 'events', 'allowed.writes': 'all', 'segment.bytes': '256KiB' },
   });
   await fill(150, (n) => ({ key: n >= 98 && n < 108 ? 'ann' : 'other', value: 'x'.repeat(2e4) }));
-  for (let at = 0; at < 130; )
+  for (let at = 0; at < 130;)
     at = (await run(Promise.resolve(replica().log.read(at, 100_000, 150, 'sequential'))))
       .nextOffset;
   await pass(340_000);

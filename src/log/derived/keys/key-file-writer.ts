@@ -52,7 +52,7 @@ export async function writeKeyFile(
     await file.truncate(0);
     const blocks = new BlockBuilder(source, random.uint32(), target.maxFilterBytes);
     let position = 0;
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       signal.throwIfAborted();
       const state = blocks.fill();
       if (state === 'empty') {

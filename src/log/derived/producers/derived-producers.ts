@@ -253,7 +253,7 @@ export class DerivedProducers implements DerivedState {
     offsets: readonly Offset[],
   ): Promise<SavedProducers[] | number> {
     const chain: SavedProducers[] = [];
-    for (let at = newest; at === newest || at > firstOffset; ) {
+    for (let at = newest; at === newest || at > firstOffset;) {
       const saved = offsets.includes(at) ? await this.#read(at, '.producers') : undefined;
       if (saved === undefined || saved.earlierAt >= at) return at;
       chain.push(at === newest ? saved : { ...saved, states: [] });

@@ -144,7 +144,7 @@ async function withConsumer(topic, partition, offset, more, work) {
 
 async function take(consumer, count, limitMs) {
   const found = [];
-  for (const end = Date.now() + limitMs; found.length < count && Date.now() < end; ) {
+  for (const end = Date.now() + limitMs; found.length < count && Date.now() < end;) {
     for (const each of await call(consumer, 'consume', count - found.length)) {
       const headers = (each.headers ?? []).flatMap((one) => Object.entries(one));
       found.push({ ...each, headers: headers.map(([name, value]) => [name, value]) });
@@ -232,7 +232,7 @@ async function restart() {
   const more = { 'enable.idempotence': true, 'batch.size': 1_000, 'reconnect.backoff.max.ms': 500 };
   const reports = await withProducer(more, async (put, reported) => {
     let restarting;
-    for (let after = 0; after < 1_000; ) {
+    for (let after = 0; after < 1_000;) {
       records.push(record(`record ${records.length}`, { afterMs: records.length }));
       await put(topic, 0, records.at(-1));
       // Some are acknowledged by then, some are under way: the first waits for a producer id.

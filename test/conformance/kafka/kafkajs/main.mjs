@@ -138,7 +138,7 @@ async function fetch(topic, offset, partition, maxWaitTime, from = broker) {
 
 async function read(topic, offset, count, partition = 0, from = broker) {
   const found = [];
-  for (const end = Date.now() + 20_000; found.length < count && Date.now() < end; ) {
+  for (const end = Date.now() + 20_000; found.length < count && Date.now() < end;) {
     found.push(...(await fetch(topic, offset + found.length, partition, 200, from)));
   }
   return found;
@@ -218,7 +218,7 @@ async function restart() {
   const records = [];
   await withProducer({ idempotent: true }, async (producer) => {
     let restarting;
-    for (let after = 0; after < 100; ) {
+    for (let after = 0; after < 100;) {
       const batch = Array.from({ length: 10 }, (_, i) =>
         record(`record ${records.length + i}`, { afterMs: records.length }),
       );

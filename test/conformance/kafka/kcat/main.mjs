@@ -198,7 +198,7 @@ async function restart() {
   );
   let count = 0;
   let restarting;
-  for (let after = 0; after < 100; ) {
+  for (let after = 0; after < 100;) {
     writer.child.stdin.write(lines(count, count + 10));
     count += 10;
     if (count === 1_000) {

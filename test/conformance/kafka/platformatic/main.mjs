@@ -156,7 +156,7 @@ async function fetch(consumer, topic, offset, partition, maxWaitTime) {
 async function read(topic, offset, count, partition = 0, more = {}) {
   return await withConsumer(async (consumer) => {
     const found = [];
-    for (const end = Date.now() + 20_000; found.length < count && Date.now() < end; ) {
+    for (const end = Date.now() + 20_000; found.length < count && Date.now() < end;) {
       found.push(...(await fetch(consumer, topic, offset + found.length, partition, 200)));
     }
     return found;
@@ -251,7 +251,7 @@ async function restart() {
   const records = [];
   await withProducer({ idempotent: true, retries: 200, retryDelay: 200 }, async (producer) => {
     let restarting;
-    for (let after = 0; after < 100; ) {
+    for (let after = 0; after < 100;) {
       const batch = Array.from({ length: 10 }, (_, i) =>
         record(`record ${records.length + i}`, { afterMs: records.length }),
       );

@@ -48,7 +48,7 @@ describe('the processors that a process takes', () => {
     const always = { fromUs: 0, seconds: 1e9 };
     // The system counts in hundredths of a second.
     const work = () => {
-      for (const end = process.cpuUsage().user + 20_000; process.cpuUsage().user < end; );
+      for (const end = process.cpuUsage().user + 20_000; process.cpuUsage().user < end;);
       expect(watch.coresDuring(always)).toBeGreaterThan(0);
     };
     await vi.waitFor(work, 20_000);

@@ -104,7 +104,7 @@ const told = (responses: readonly FetchResult[]): string[] =>
     const offsets: number[] = [];
     let sum = 0;
     for (const piece of batches) {
-      for (let at = 0; at < piece.length; ) {
+      for (let at = 0; at < piece.length;) {
         const batch = new BatchView(piece, at);
         offsets.push(batch.baseOffset, batch.lastOffset);
         at += batch.sizeInBytes;

@@ -22,7 +22,7 @@ const secretFiles = (world: BrokerWorld): Promise<string[]> =>
 async function allRecords(world: BrokerWorld): Promise<string[]> {
   const { log } = world.broker.services.replicas.partition('k', 0);
   const batches = [];
-  for (let at = offset(0); at < log.logEndOffset; ) {
+  for (let at = offset(0); at < log.logEndOffset;) {
     const read = await world.run(Promise.resolve(log.read(at, 1, log.logEndOffset)));
     batches.push(...read.batches.flatMap(splitBatches).map(({ bytes }) => bytes));
     at = read.nextOffset;

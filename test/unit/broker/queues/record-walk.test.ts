@@ -20,7 +20,7 @@ test.for([1, 2_500, 80_000, 1e6])('walks with room for %i bytes give each record
   const batches = [batchOf(0, 3), batchOf(3, 100), batchOf(110, 20)];
   const seen = [];
   let mostBytes = 0;
-  for (let from = 0; from < 130; ) {
+  for (let from = 0; from < 130;) {
     const walk = new RecordWalk(batches, 0, 130);
     const seek = (offset) => walk.seek(offset, { batchBytes: room });
     for (let at = seek(from); at !== undefined; at = seek(at.offset + 1)) {

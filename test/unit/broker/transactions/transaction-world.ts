@@ -105,7 +105,7 @@ export class TransactionWorld {
   async values(index = 0, isolation: Isolation = 'read_committed'): Promise<string[]> {
     const partition = this.partition(index);
     const batches: Uint8Array[] = [];
-    for (let from = offset(0); from < partition.readableEnd(isolation); ) {
+    for (let from = offset(0); from < partition.readableEnd(isolation);) {
       const read = await this.world.run(
         Promise.resolve(partition.read(from, { maxBytes: 1e6, isolation })),
       );

@@ -53,7 +53,7 @@ test('the console finds by the index what it finds by a scan, and reads no other
   const { client, env, run, index } = await open();
   const search = async (order) => {
     const places = [];
-    for (let cursor: unknown, remaining = 1; remaining > 0; ) {
+    for (let cursor: unknown, remaining = 1; remaining > 0;) {
       const query = { topic: 'clicks', key: 'k', order, cursor };
       const page = await run(
         readMessages(query, { client, env, signal: new AbortController().signal }),

@@ -77,7 +77,7 @@ const first = (response: Response): Partition => response.responses[0]!.partitio
 function offsetsIn({ records }: Partition): number[] {
   const bytes = new Uint8Array(Buffer.concat(records));
   const offsets: number[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const { baseOffset, sizeInBytes } = new BatchView(bytes, at);
     offsets.push(baseOffset);
     at += sizeInBytes;

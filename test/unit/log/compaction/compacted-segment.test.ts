@@ -32,7 +32,7 @@ async function written(): Promise<number[][]> {
   const bytes = await world.run(world.env.files.readFile('new'));
   expect(bytes).toHaveLength(segment.sizeInBytes);
   const found: number[][] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const view = new BatchView(bytes, at);
     found.push([view.baseOffset, view.lastOffset, view.leaderEpoch, view.recordCount]);
     at += view.sizeInBytes;

@@ -22,7 +22,7 @@ const sums = (all: readonly Uint8Array[]): number[] => all.map((one) => crc32c(o
 
 async function pieces(bytesMax: number) {
   const all: Uint8Array[] = [];
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const piece = (await slice(offset, bytesMax))!;
     all.push(piece.bytes);
     offset += piece.bytes.length;

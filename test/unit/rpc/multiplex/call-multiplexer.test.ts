@@ -383,7 +383,7 @@ describe('the stream', () => {
     stream.pause();
     let sent = 0;
     // The client's own sending comes to a halt only if the server has stopped reading.
-    for (let isRead = true; isRead && sent < 2_000; ) {
+    for (let isRead = true; isRead && sent < 2_000;) {
       stream.send(call(++sent, new Uint8Array(32_000)));
       await world.ask(ECHO, {}, RARE);
       isRead = world.contexts.length > 2 * sent - 20;

@@ -49,8 +49,8 @@ import { SendQueue, STALL_TICKS, UnsentMessages } from './unsent-messages.ts';
 import { WindowShares } from './window-shares.ts';
 
 /**
- * Memory that one connection may make Node's HTTP/2 hold, in MiB. Beyond it, new streams are
- * refused.
+ * Memory that one connection may make Node's HTTP/2 hold, in MiB, with what has arrived and is not
+ * read. Beyond it, streams are refused or reset.
  */
 const MAX_SESSION_MIB = 256;
 /** How often an arriving message is checked within `messageTimeoutMs`. */

@@ -48,7 +48,7 @@ function openCall(world: Opened, path: string, windowBytes = 0): http2.ClientHtt
 
 async function openStream(world: Opened, windowBytes = 0): Promise<ServerSide> {
   const count = world.streams.length;
-  openCall(world, STREAM, windowBytes);
+  openCall(world, STREAM, windowBytes).resume();
   await until(() => world.streams.length > count);
   return world.streams.at(-1)!;
 }

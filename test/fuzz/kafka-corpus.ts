@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Api } from '../../src/kafka/api.ts';
 import { servedApis } from '../../src/kafka/api-table.ts';
 import { includes } from '../../src/kafka/versions.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { candidatesFor, matches } from '../../src/access/acl-filter.ts';
 import { isAllowed, isAllowedOnAny } from '../../src/access/decision.ts';
@@ -74,9 +74,9 @@ function modelAllows(acls, { operation, resource, name }) {
 
 const ann = { principal: 'User:ann', host: '10.0.0.1' };
 
-test('the index decides as a walk through all ACLs does', () => {
+test('the index decides as a walk through all ACLs does', async () => {
   const seen = new Set();
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.boolean(), (all, isRestored) => {
       const { image, acls } = build(all, isRestored);
       expect(image.aclCount).toBe(acls.length);
@@ -98,12 +98,12 @@ test('the index decides as a walk through all ACLs does', () => {
   expect(seen.size).toBe(2);
 });
 
-test('a filter finds through the index what it would find among all ACLs', () => {
+test('a filter finds through the index what it would find among all ACLs', async () => {
   const filter = fc.record(
     { ...fields, pattern: fc.constantFrom('literal', 'prefixed', 'match') },
     { requiredKeys: [] },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(steps, filter, (all, { pattern, name, ...rest }) => {
       const { image, acls } = build(all, false);
       const wanted = acls.filter(

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
 import { CorruptError } from '../../src/codec/reader.ts';
@@ -527,8 +527,8 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
     .find((root) => root.lookup(name))
     .lookupType(name);
 
-  test('that is written by hand is what protobufjs understands', () => {
-    fc.assert(
+  test('that is written by hand is what protobufjs understands', async () => {
+    await fc.assert(
       fc.property(message, (value) => {
         expect(understood(type, codec.encode(value))).toMatchObject(comparable(value) as object);
       }),
@@ -536,8 +536,8 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
     );
   });
 
-  test('that is written in pieces has the same bytes', () => {
-    fc.assert(
+  test('that is written in pieces has the same bytes', async () => {
+    await fc.assert(
       fc.property(message, (value) => {
         const pieces = codec.encodePieces?.(value) ?? [codec.encode(value)];
         expect(new Uint8Array(Buffer.concat(pieces))).toEqual(new Uint8Array(codec.encode(value)));
@@ -546,8 +546,8 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
     );
   });
 
-  test('that is written by protobufjs is understood by hand', () => {
-    fc.assert(
+  test('that is written by protobufjs is understood by hand', async () => {
+    await fc.assert(
       fc.property(message, (value) => {
         expect(comparable(codec.decode(written(type, value)))).toEqual(comparable(value));
       }),
@@ -555,8 +555,8 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
     );
   });
 
-  test('has nothing in it that protobufjs would leave out', () => {
-    fc.assert(
+  test('has nothing in it that protobufjs would leave out', async () => {
+    await fc.assert(
       fc.property(message, (value) => {
         const encoded = codec.encode(value);
         const decoded = type.toObject(type.decode(encoded), { longs: Number, bytes: Array });
@@ -566,9 +566,9 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
     );
   });
 
-  test('may have its fields in any order, and unknown ones between them', () => {
+  test('may have its fields in any order, and unknown ones between them', async () => {
     const positions = fc.array(fc.nat(), { minLength: 60, maxLength: 60 });
-    fc.assert(
+    await fc.assert(
       fc.property(message, fc.array(unknownField), positions, (value, unknown, places) => {
         // Entries of one repeated field keep their order; everything else moves.
         const fields = fieldsOf(codec.encode(value));
@@ -585,8 +585,8 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
     );
   });
 
-  test('may have unknown fields in its entries', () => {
-    fc.assert(
+  test('may have unknown fields in its entries', async () => {
+    await fc.assert(
       fc.property(message, unknownField, (value, unknown) => {
         const grown = fieldsOf(codec.encode(value)).map((field) => {
           if (!(type.fieldsById[field[0]! >> 3].resolvedType instanceof protobuf.Type))
@@ -602,8 +602,8 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
     );
   });
 
-  test('that is damaged is understood somehow or refused as corrupt', () => {
-    fc.assert(
+  test('that is damaged is understood somehow or refused as corrupt', async () => {
+    await fc.assert(
       fc.property(message, damage, (value, changes) => {
         const encoded = damaged(codec.encode(value), changes);
         const decoded = decodeOrRefuse(codec, encoded);
@@ -614,8 +614,8 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
     );
   });
 
-  test('is made of random bytes only by accident, and those are refused as corrupt', () => {
-    fc.assert(
+  test('is made of random bytes only by accident, and those are refused as corrupt', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (encoded) => {
         decodeOrRefuse(codec, encoded);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import { printFile } from '../../src/apply/print-file.ts';
@@ -170,7 +170,7 @@ const AUDITED = { settings: { 'access.mode': 'audit' } };
 
 test('an interrupted apply converges, prunes only its own, and prints back', async () => {
   await fc.assert(
-    fc.asyncProperty(deploys, async (all) => {
+    fc.property(deploys, async (all) => {
       const { run, client } = await clientWorld(AUDITED);
       for (const each of all) await run(deploy(client.admin(), each));
       const printed = await run(print(client.admin()));

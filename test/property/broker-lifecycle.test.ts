@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { unregisterBroker } from '../../src/controller/brokers/unregister-broker.ts';
 import { ChangePlan } from '../../src/controller/change-plan.ts';
@@ -469,9 +469,9 @@ const steps = fc.array(
   { minLength: 40, maxLength: 200, size: 'max' },
 );
 
-test('leaders are in service and in sync, under epochs of their own, whatever brokers do', () => {
+test('leaders are in service and in sync, under epochs of their own, whatever brokers do', async () => {
   const done = new Map<string, number>();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(), steps, (seed, each) => {
       const lifecycle = new Lifecycle(seed, done);
       for (const { kind, id, pick } of each) lifecycle.step(kind, id, pick);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodedRecords } from '../../src/controller/metadata-replica.ts';
 import { alterableSettings } from '../../src/controller/settings/alter-broker-configs.ts';
@@ -247,37 +247,34 @@ async function stateOf(world) {
 
 test('whatever clients ask to change, the node goes on, and has the same after a restart', async () => {
   let changes = 0;
-  const check = fc.asyncProperty(
-    fc.array(requests, { minLength: 40, maxLength: 40 }),
-    async (drawn) => {
-      const grpc = await ApiWorld.open(SETTINGS);
-      const { world } = grpc;
-      const connection = new ConnectionWorld(world);
-      await world.run(world.useCases.findCoordinator('g'));
-      for (const { name, version, request } of drawn) {
-        const { image } = world.broker;
-        const response =
-          version === undefined
-            ? await grpc.call(adminMethods[name] ?? groupMethods[name], request).catch((error) => {
-                if (!(error instanceof RpcError)) throw error;
-                return error.message;
-              })
-            : await connection.ask(name, version, request);
-        // The controller's trial is the last guard: a request that only it stops shows a bug.
-        expect(JSON.stringify(response)).not.toMatch(/could not (use|apply)/);
-        if (world.broker.image !== image) changes++;
-        await world.produce([item('t', 0, makeBatch())]);
-      }
-      // Members time out, and retention and compaction run.
-      await world.pass(10_000);
-      const before = await stateOf(world);
-      expect(() => [...encodedRecords(world.broker.image)]).not.toThrow();
-      await world.crashAndStart();
-      expect(await stateOf(world)).toEqual(before);
-      const errors = world.lines.filter(({ level }) => level === 'error');
-      expect([...errors, ...world.failures, ...grpc.unexpected]).toEqual([]);
-    },
-  );
+  const check = fc.property(fc.array(requests, { minLength: 40, maxLength: 40 }), async (drawn) => {
+    const grpc = await ApiWorld.open(SETTINGS);
+    const { world } = grpc;
+    const connection = new ConnectionWorld(world);
+    await world.run(world.useCases.findCoordinator('g'));
+    for (const { name, version, request } of drawn) {
+      const { image } = world.broker;
+      const response =
+        version === undefined
+          ? await grpc.call(adminMethods[name] ?? groupMethods[name], request).catch((error) => {
+              if (!(error instanceof RpcError)) throw error;
+              return error.message;
+            })
+          : await connection.ask(name, version, request);
+      // The controller's trial is the last guard: a request that only it stops shows a bug.
+      expect(JSON.stringify(response)).not.toMatch(/could not (use|apply)/);
+      if (world.broker.image !== image) changes++;
+      await world.produce([item('t', 0, makeBatch())]);
+    }
+    // Members time out, and retention and compaction run.
+    await world.pass(10_000);
+    const before = await stateOf(world);
+    expect(() => [...encodedRecords(world.broker.image)]).not.toThrow();
+    await world.crashAndStart();
+    expect(await stateOf(world)).toEqual(before);
+    const errors = world.lines.filter(({ level }) => level === 'error');
+    expect([...errors, ...world.failures, ...grpc.unexpected]).toEqual([]);
+  });
   const numRuns = 40;
   await fc.assert(check, { numRuns });
   expect(changes).toBeGreaterThan(3 * numRuns);
@@ -293,7 +290,7 @@ test('whichever settings of a topic cannot be read, its records stay, and it can
         !key.startsWith('copy.source') && !['copy.cutover', 'compression.active'].includes(key),
     );
   const broken = fc.shuffledSubarray(keys, { minLength: 1 });
-  const check = fc.asyncProperty(broken, async (unreadable) => {
+  const check = fc.property(broken, async (unreadable) => {
     const { key: retention } = topicLogDefaultSettings.retentionMs;
     const world = await BrokerWorld.open({ ...SETTINGS, [retention]: '1' });
     await world.createTopic('t', 1, { 'retention.ms': '-1' });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, CorruptError } from '../../src/codec/reader.ts';
 import { ByteWriter, varintBytes, varlongBytes } from '../../src/codec/writer.ts';
@@ -22,8 +22,8 @@ const field = fc.oneof(
 );
 
 describe('reader and writer', () => {
-  test('fields of any kind in any order are read as they were written', () => {
-    fc.assert(
+  test('fields of any kind in any order are read as they were written', async () => {
+    await fc.assert(
       fc.property(fc.array(field), fc.nat(40), (fields, capacity) => {
         const writer = new ByteWriter(capacity);
         for (const { kind, value } of fields) {
@@ -40,9 +40,9 @@ describe('reader and writer', () => {
     );
   });
 
-  test('random bytes read as anything give a safe integer or are corrupt', () => {
+  test('random bytes read as anything give a safe integer or are corrupt', async () => {
     const kinds = fc.constantFrom('int64', 'varint', 'varlong', 'uvarint', 'uint32le');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 30 }), fc.array(kinds), (bytes, order) => {
         const reader = new ByteReader(bytes);
         try {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DecompressedTooLargeError } from '../../src/codec/bounded-output.ts';
 import { Compression, compress, decompress } from '../../src/codec/compression.ts';
@@ -54,16 +54,16 @@ function decodeHostile(decode: () => Uint8Array, maxBytes: number): Uint8Array |
 }
 
 describe('the decoders against another implementation', () => {
-  test('lz4 frames give back their content', () => {
-    fc.assert(
+  test('lz4 frames give back their content', async () => {
+    await fc.assert(
       fc.property(someContent, (bytes) => {
         expect(Buffer.compare(decodeLz4Frame(foreignLz4(bytes), MAX), bytes)).toBe(0);
       }),
     );
   });
 
-  test('raw snappy gives back its content', () => {
-    fc.assert(
+  test('raw snappy gives back its content', async () => {
+    await fc.assert(
       fc.property(someContent, (bytes) => {
         expect(Buffer.compare(decodeSnappy(foreignSnappy(bytes), MAX), bytes)).toBe(0);
       }),
@@ -72,8 +72,8 @@ describe('the decoders against another implementation', () => {
 });
 
 describe.each(COMPRESSED)('codec %i', (type) => {
-  test('gives back what it took, within exactly as many bytes', () => {
-    fc.assert(
+  test('gives back what it took, within exactly as many bytes', async () => {
+    await fc.assert(
       fc.property(content, (bytes) => {
         const block = compress(type, bytes);
         expect(Buffer.compare(decompress(type, block, bytes.length), bytes)).toBe(0);
@@ -84,8 +84,8 @@ describe.each(COMPRESSED)('codec %i', (type) => {
     );
   });
 
-  test('a block cut anywhere is corrupt or still whole', () => {
-    fc.assert(
+  test('a block cut anywhere is corrupt or still whole', async () => {
+    await fc.assert(
       fc.property(
         content.map((bytes) => bytes.subarray(0, 4000)),
         (bytes) => {
@@ -103,12 +103,12 @@ describe.each(COMPRESSED)('codec %i', (type) => {
     );
   });
 
-  test('flipped bytes are corrupt or decode to no more than allowed', () => {
+  test('flipped bytes are corrupt or decode to no more than allowed', async () => {
     const flips = fc.array(fc.tuple(fc.nat(), fc.integer({ min: 1, max: 255 })), {
       minLength: 1,
       maxLength: 8,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(content, flips, fc.integer({ min: 0, max: MAX }), (bytes, at, maxBytes) => {
         const block = new Uint8Array(compress(type, bytes));
         for (const [position, mask] of at) block[position % block.length]! ^= mask;
@@ -118,9 +118,9 @@ describe.each(COMPRESSED)('codec %i', (type) => {
     );
   });
 
-  test('random bytes behind a sound beginning are corrupt or bounded', () => {
+  test('random bytes behind a sound beginning are corrupt or bounded', async () => {
     const sound = compress(type, new Uint8Array(100_000));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(24), fc.uint8Array({ maxLength: 2000 }), (kept, noise) => {
         const block = Buffer.concat([sound.subarray(0, kept), noise]);
         decodeHostile(() => decompress(type, block, 10_000), 10_000);
@@ -130,8 +130,8 @@ describe.each(COMPRESSED)('codec %i', (type) => {
   });
 });
 
-test('CRC-32C of two parts is the CRC of the whole', () => {
-  fc.assert(
+test('CRC-32C of two parts is the CRC of the whole', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 700 }), fc.nat(700), (bytes, cut) => {
       const first = crc32c(bytes.subarray(0, cut));
       expect(crc32c(bytes.subarray(cut), first)).toBe(crc32c(bytes));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CoordinatorRuntime } from '../../src/coordinator/coordinator-runtime.ts';
 import { ApiError, Errors } from '../../src/model/errors.ts';
@@ -34,7 +34,7 @@ function manualLog() {
 
 test('the committed state is the fold of the committed entries, and no answer is ahead of it', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
       const log = manualLog();
       const runtime = new CoordinatorRuntime<readonly string[], string>(
         { maxWaiting: 1000 },

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LeaderEpochs } from '../../src/log/format/leader-epochs.ts';
 import { divergence, endOf, truncationOffset } from '../../src/replication/divergence.ts';
@@ -27,8 +27,8 @@ const leadership = fc.record({
   copies: fc.array(fc.record({ follower: replica, count: fc.nat(8) }), { maxLength: 2 }),
 });
 
-test('after any elections, a follower keeps exactly the records that its leader has too', () => {
-  fc.assert(
+test('after any elections, a follower keeps exactly the records that its leader has too', async () => {
+  await fc.assert(
     fc.property(fc.array(leadership, { maxLength: 12 }), (leaderships) => {
       const logs = [[], [], []];
       for (const [epoch, { leader, appended, copies }] of leaderships.entries()) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { partsOf } from '../../src/client/client.ts';
 import { FetchConnection } from '../../src/client/consumer/fetch-connection.ts';
@@ -33,7 +33,7 @@ const inLockstep = {
   drops: [true, false],
 };
 
-test.for([inLockstep, ...fc.sample(stories, { seed: firstSeed, numRuns: effort(60, 8) })])(
+test.for([inLockstep, ...(await fc.sample(stories, { seed: firstSeed, numRuns: effort(60, 8) }))])(
   'between drops, each partition of a living leader gets its turn, and its records in order: %j',
   async ({ delaysMs, hasBacklog, hasQuota, waitMs, drops }) => {
     const { ask, run, pass, admin, root, env, elapsedMs } = await gatewayWorld(hasBacklog.length);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { Sessions } from '../../src/gateway/sessions.ts';
 import { RpcCode } from '../../src/rpc/transport.ts';
@@ -62,7 +62,7 @@ function withFullMemory(timers) {
   });
 }
 
-const drawn = fc.sample(stories, { seed: firstSeed, numRuns: effort(300, 16) });
+const drawn = await fc.sample(stories, { seed: firstSeed, numRuns: effort(300, 16) });
 
 test.for([twoRoundTrips, ...drawn].map((story) => [JSON.stringify(story), story]))(
   'a caller gets its whole backlog, once and in order: %s',

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, CorruptError } from '../../src/codec/reader.ts';
 import type { Api } from '../../src/kafka/api.ts';
@@ -56,8 +56,8 @@ describe.each(messageCases().map((one) => [one.name, one] as const))(
   (_, one: MessageCase) => {
     const { codec, messages, api, version, direction } = one;
 
-    test('what is written is read again, all of it, and moved over by the same way', () => {
-      fc.assert(
+    test('what is written is read again, all of it, and moved over by the same way', async () => {
+      await fc.assert(
         fc.property(messages, (message) => {
           const bytes = encoded(codec, message);
           const reader = new ByteReader(bytes);
@@ -69,11 +69,11 @@ describe.each(messageCases().map((one) => [one.name, one] as const))(
       );
     });
 
-    test('what a later version adds to it is moved over', () => {
+    test('what a later version adds to it is moved over', async () => {
       if (!includes(api.flexible, version)) return;
       const later = laterFields(api[direction]);
       const laterCodec = messageCodec(later, version, true) as MessageCase['codec'];
-      fc.assert(
+      await fc.assert(
         fc.property(messagesOf(later, version), (message) => {
           const bytes = encoded(laterCodec, message);
           expect(withLater(decoded(codec, bytes), message)).toEqual(message);
@@ -85,8 +85,8 @@ describe.each(messageCases().map((one) => [one.name, one] as const))(
       );
     });
 
-    test('what is cut short anywhere is refused', () => {
-      fc.assert(
+    test('what is cut short anywhere is refused', async () => {
+      await fc.assert(
         fc.property(messages, fc.nat(), (message, seed) => {
           const bytes = encoded(codec, message);
           if (bytes.length === 0) return;
@@ -97,8 +97,8 @@ describe.each(messageCases().map((one) => [one.name, one] as const))(
       );
     });
 
-    test('damaged bytes are refused, or read as far as they are moved over', () => {
-      fc.assert(
+    test('damaged bytes are refused, or read as far as they are moved over', async () => {
+      await fc.assert(
         fc.property(messages, messages, fc.nat(), (message, other, seed) => {
           const corpus = [encoded(codec, message), encoded(codec, other)];
           const bytes = mutate(new SimulatedRandom(seed), corpus);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CorruptError } from '../../src/codec/reader.ts';
 import { SCRAM, SCRAM_MECHANISMS } from '../../src/codec/scram.ts';
@@ -45,8 +45,8 @@ function applied<V>(map: PersistentMap<string, V>, steps: { key: string; value: 
   return next;
 }
 
-test('a persistent map is like a Map, and its changes are those between two Maps', () => {
-  fc.assert(
+test('a persistent map is like a Map, and its changes are those between two Maps', async () => {
+  await fc.assert(
     fc.property(mapSteps, mapSteps, (first, second) => {
       const model = new Map<string, number>();
       const apply = (steps: typeof first) => {
@@ -320,8 +320,8 @@ const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
   }),
 );
 
-test('a metadata record comes back from its bytes', () => {
-  fc.assert(
+test('a metadata record comes back from its bytes', async () => {
+  await fc.assert(
     fc.property(anyRecord, (record) => {
       expect(decodeMetadataRecord(encodeMetadataRecord(record))).toEqual(record);
     }),
@@ -329,9 +329,9 @@ test('a metadata record comes back from its bytes', () => {
   );
 });
 
-test('bytes that were cut or changed give a record or a named error, nothing else', () => {
+test('bytes that were cut or changed give a record or a named error, nothing else', async () => {
   const damage = fc.record({ at: fc.nat(), mask: fc.integer({ min: 1, max: 255 }), cut: fc.nat() });
-  fc.assert(
+  await fc.assert(
     fc.property(anyRecord, damage, (record, { at, mask, cut }) => {
       const bytes = encodeMetadataRecord(record).slice();
       const short = bytes.subarray(0, cut % bytes.length);
@@ -443,8 +443,8 @@ const content = (image: MetadataImage) => ({
   removedTopics: [...image.removedTopics],
 });
 
-test('the records of an image, through their bytes, build it again', () => {
-  fc.assert(
+test('the records of an image, through their bytes, build it again', async () => {
+  await fc.assert(
     fc.property(picks, (each) => {
       const image = history(each).at(-1)!;
       let again = emptyImage;
@@ -457,8 +457,8 @@ test('the records of an image, through their bytes, build it again', () => {
   );
 });
 
-test('the changed topics between two images are those that a full comparison finds', () => {
-  fc.assert(
+test('the changed topics between two images are those that a full comparison finds', async () => {
+  await fc.assert(
     fc.property(picks, fc.nat(), (each, at) => {
       const images = history(each);
       const [before, after] = [images[at % images.length]!, images.at(-1)!];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { replayModern } from '../../src/group/modern-group.ts';
 import { heartbeat } from '../../src/group/modern-heartbeat.ts';
@@ -289,8 +289,8 @@ const plain = (value) => {
     .sort(([a], [b]) => (a < b ? -1 : 1));
 };
 
-test('members of a modern group never share a partition, and in the end have all of them evenly', () => {
-  fc.assert(
+test('members of a modern group never share a partition, and in the end have all of them evenly', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 80 }), topicChange, (steps, last) => {
       const run = world();
       run.run({ do: 'topic', name: 'a', partitions: 5, isNew: true, isNoticed: false });

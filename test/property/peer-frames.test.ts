@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { crc32c } from '../../src/codec/crc32c.ts';
 import { CorruptError } from '../../src/codec/reader.ts';
@@ -132,8 +132,8 @@ function rewrittenFrame(encoded: Uint8Array): Uint8Array {
 
 describe('frames between nodes', () => {
   for (const [kind, message] of Object.entries(messages)) {
-    test(`a ${kind} is what was sent, also by way of protobufjs`, () => {
-      fc.assert(
+    test(`a ${kind} is what was sent, also by way of protobufjs`, async () => {
+      await fc.assert(
         fc.property(message, (sent) => {
           const content: PeerFrame = { kind: 'raft', message: sent };
           const encoded = exchangeMethod.request.encode(content);
@@ -144,8 +144,8 @@ describe('frames between nodes', () => {
     });
   }
 
-  test('a hello is what was sent, also by way of protobufjs', () => {
-    fc.assert(
+  test('a hello is what was sent, also by way of protobufjs', async () => {
+    await fc.assert(
       fc.property(hello, (sent) => {
         const encoded = exchangeMethod.request.encode(sent);
         expect(exchangeMethod.request.decode(encoded)).toEqual(sent);
@@ -154,13 +154,13 @@ describe('frames between nodes', () => {
     );
   });
 
-  test('answers are what was sent, also by way of protobufjs', () => {
+  test('answers are what was sent, also by way of protobufjs', async () => {
     const response = fc.record({
       refusal: fc.nat({ max: 9 }),
       detail: text,
       receivedBytes: count,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(response, (sent) => {
         const encoded = exchangeMethod.response.encode(sent);
         expect(exchangeMethod.response.decode(encoded)).toEqual(sent);
@@ -170,8 +170,8 @@ describe('frames between nodes', () => {
     );
   });
 
-  test('introductions are what was sent, also by way of protobufjs', () => {
-    fc.assert(
+  test('introductions are what was sent, also by way of protobufjs', async () => {
+    await fc.assert(
       fc.property(request, (sent) => {
         const encoded = introduceMethod.request.encode(sent);
         expect(introduceMethod.request.decode(encoded)).toEqual(sent);
@@ -186,8 +186,8 @@ describe('frames between nodes', () => {
     );
   });
 
-  test('a byte that was changed is noticed, wherever it stands', () => {
-    fc.assert(
+  test('a byte that was changed is noticed, wherever it stands', async () => {
+    await fc.assert(
       fc.property(frame, fc.nat(), fc.integer({ min: 1, max: 255 }), (sent, at, change) => {
         const encoded = exchangeMethod.request.encode(sent);
         encoded[at % encoded.length]! ^= change;
@@ -204,8 +204,8 @@ describe('frames between nodes', () => {
     );
   });
 
-  test('any bytes, also behind a right checksum, are a frame or refused as corrupt', () => {
-    fc.assert(
+  test('any bytes, also behind a right checksum, are a frame or refused as corrupt', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), frame, fc.nat(), (noise, sent, cut) => {
         const whole = exchangeMethod.request.encode(sent);
         const inside = typeOf('ExchangeRequest');

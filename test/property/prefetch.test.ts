@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { FetchConnection } from '../../src/client/consumer/fetch-connection.ts';
 import { PrefetchBudget } from '../../src/client/consumer/prefetch-budget.ts';
@@ -29,8 +29,8 @@ const steps = fc.array(
   { maxLength: 60, size: 'max' },
 );
 
-test('every broker may send once the reader has taken all, and only a new one gets credit for a full buffer', () => {
-  fc.assert(
+test('every broker may send once the reader has taken all, and only a new one gets credit for a full buffer', async () => {
+  await fc.assert(
     fc.property(fc.constantFrom(1, 200, 10_000, 16_000_000), steps, (totalBytes, drawn) => {
       const budget = new PrefetchBudget(totalBytes);
       const streams = [open(budget)];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { outcomesOf } from '../../src/client/admin/failed-items.ts';
 import { Errors } from '../../src/model/errors.ts';
@@ -111,7 +111,7 @@ async function play(story) {
 }
 
 const isAscending = (some) => some.every((call, n) => n === 0 || some[n - 1].at < call.at);
-const sampled = fc.sample(stories, { seed: firstSeed, numRuns: effort(400, 20) });
+const sampled = await fc.sample(stories, { seed: firstSeed, numRuns: effort(400, 20) });
 
 test.for([...sampled.keys()])('a producer keeps its promises in story %i', async (index) => {
   const { made, logs, unflushed } = await play(sampled[index]);

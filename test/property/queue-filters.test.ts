@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { declareFilter } from '../../src/controller/queues/filter-history.ts';
 import { canonicalFilter, covers, unionOf } from '../../src/model/queue-filter.ts';
@@ -21,8 +21,8 @@ const RECORDS = [null, 'a', 'ab', 'ac', 'b', 'c', 'a*'].flatMap((key) =>
 );
 const jobsOf = (filter) => new Set(RECORDS.filter((record) => matcherOf(filter)?.(record) ?? true));
 
-test('covers and unionOf agree with the records that filters match', () => {
-  fc.assert(
+test('covers and unionOf agree with the records that filters match', async () => {
+  await fc.assert(
     fc.property(filters, filters, (a, b) => {
       if (covers(a, b)) expect(jobsOf(a).isSupersetOf(jobsOf(b))).toBe(true);
       const union = unionOf(a, b);
@@ -32,13 +32,13 @@ test('covers and unionOf agree with the records that filters match', () => {
   );
 });
 
-test('a version that starts again takes no jobs from the queue', () => {
+test('a version that starts again takes no jobs from the queue', async () => {
   const versions = fc.uniqueArray(filters, {
     minLength: 2,
     maxLength: 16,
     selector: canonicalFilter,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(versions, fc.array(fc.integer({ min: -16, max: -1 })), (all, starts) => {
       let state = all.reduce((queue, next) => declareFilter(queue, next, false), {
         filter: all[0],

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { outcomesOf } from '../../src/client/admin/failed-items.ts';
 import { RpcCode } from '../../src/rpc/transport.ts';
@@ -52,7 +52,7 @@ const inStep = {
   fault: 'none',
 };
 
-const drawn = fc.sample(stories, { seed: firstSeed, numRuns: effort(100, 6) });
+const drawn = await fc.sample(stories, { seed: firstSeed, numRuns: effort(100, 6) });
 
 test.for([inStep, ...drawn].map((story) => [JSON.stringify(story), story]))(
   'every partition has its jobs begun, once, and the takers are busy: %s',

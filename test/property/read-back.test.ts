@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as v from 'valibot';
 import { expect, test } from 'vitest';
 import { z } from 'zod';
@@ -108,9 +108,9 @@ function outcomeOf(value, serialization, outputOf, asJson = true) {
   return 'equal';
 }
 
-function outcomesOf(cases, run) {
+async function outcomesOf(cases, run) {
   const outcomes = new Set();
-  fc.assert(
+  await fc.assert(
     fc.property(cases, (drawn) => void outcomes.add(run(drawn))),
     { numRuns: effort(5_000) },
   );
@@ -119,9 +119,9 @@ function outcomesOf(cases, run) {
 
 const schemaCases = object.chain((schema) => schema.values.map((value) => ({ schema, value })));
 
-test('JSON reads back equal, or is refused', () => {
+test('JSON reads back equal, or is refused', async () => {
   const run = (value) => outcomeOf(value, 'json', () => value);
-  expect(outcomesOf(anything, run)).toEqual(['equal', 'refused']);
+  expect(await outcomesOf(anything, run)).toEqual(['equal', 'refused']);
 });
 
 test.each(
@@ -129,7 +129,7 @@ test.each(
     [library, 'default'],
     [library, 'output'],
   ]),
-)('so does the output of a schema of %s, with the store %s', (library, store) => {
+)('so does the output of a schema of %s, with the store %s', async (library, store) => {
   const run = ({ schema: { [library]: schema }, value }) => {
     const outputs = [];
     const validate = (given) => outputs[outputs.push(schema['~standard'].validate(given)) - 1];
@@ -137,5 +137,5 @@ test.each(
     const serialization = store === 'default' ? recorded : json(recorded, { store });
     return outcomeOf(value, serialization, () => outputs[0].value, store === 'default');
   };
-  expect(outcomesOf(schemaCases, run)).toEqual(['equal', 'refused']);
+  expect(await outcomesOf(schemaCases, run)).toEqual(['equal', 'refused']);
 });

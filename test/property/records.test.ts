@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Compression } from '../../src/codec/compression.ts';
 import { crc32c } from '../../src/codec/crc32c.ts';
@@ -121,8 +121,8 @@ function mendCrc(batch: Uint8Array): void {
 }
 
 describe('record batches', () => {
-  test('give back their records, with every codec', () => {
-    fc.assert(
+  test('give back their records, with every codec', async () => {
+    await fc.assert(
       fc.property(newRecords, compression, producer, (records, type, by) => {
         const builder = new BatchBuilder({
           compression: type,
@@ -144,8 +144,8 @@ describe('record batches', () => {
     );
   });
 
-  test('lie one after another in any number', () => {
-    fc.assert(
+  test('lie one after another in any number', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(newRecords, compression), { maxLength: 4 }), (given) => {
         const parts = given.map(([records, type]) => build(records, type));
         const views = splitBatches(Buffer.concat(parts));
@@ -155,8 +155,8 @@ describe('record batches', () => {
     );
   });
 
-  test('cut anywhere are corrupt', () => {
-    fc.assert(
+  test('cut anywhere are corrupt', async () => {
+    await fc.assert(
       fc.property(newRecords, compression, (records, type) => {
         const batch = build(records, type);
         for (let end = 1; end < batch.length; end++) {
@@ -167,8 +167,8 @@ describe('record batches', () => {
     );
   });
 
-  test('whose records are cut under a right header are corrupt or still whole', () => {
-    fc.assert(
+  test('whose records are cut under a right header are corrupt or still whole', async () => {
+    await fc.assert(
       fc.property(newRecords, compression, (records, type) => {
         const batch = build(records, type);
         for (let end = BATCH_HEADER_BYTES; end < batch.length; end++) {
@@ -184,9 +184,9 @@ describe('record batches', () => {
     );
   });
 
-  test('with up to four bytes changed in a row are refused by a broker for their checksum', () => {
+  test('with up to four bytes changed in a row are refused by a broker for their checksum', async () => {
     const masks = fc.uint8Array({ minLength: 1, maxLength: 4 }).filter(([first]) => first! > 0);
-    fc.assert(
+    await fc.assert(
       fc.property(newRecords, compression, masks, fc.nat(), (records, type, change, place) => {
         const batch = build(records, type);
         const from = BatchField.attributes;
@@ -199,8 +199,8 @@ describe('record batches', () => {
     );
   });
 
-  test('that claim another number of records than they hold are corrupt', () => {
-    fc.assert(
+  test('that claim another number of records than they hold are corrupt', async () => {
+    await fc.assert(
       fc.property(newRecords, compression, fc.nat(50), (records, type, claimed) => {
         const batch = build(records, type);
         const header = new DataView(batch.buffer);
@@ -214,12 +214,12 @@ describe('record batches', () => {
     );
   });
 
-  test('with flipped bytes are corrupt or records, under a checksum made right', () => {
+  test('with flipped bytes are corrupt or records, under a checksum made right', async () => {
     const flips = fc.array(fc.tuple(fc.nat(), fc.integer({ min: 1, max: 255 })), {
       minLength: 1,
       maxLength: 6,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(newRecords, compression, flips, fc.boolean(), (records, type, at, inHeader) => {
         const batch = build(records, type);
         // The batch length stays: the test above is about that.
@@ -233,13 +233,13 @@ describe('record batches', () => {
     );
   });
 
-  test('with changed bytes are read as a plain reader of the format reads them', () => {
+  test('with changed bytes are read as a plain reader of the format reads them', async () => {
     const changes = fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), {
       maxLength: 3,
     });
     const values = fc.constantFrom(0, 1, 63, 64, 200, 8191, 8192, 20_000);
     const sized = fc.array(fc.tuple(newRecord, fc.option(values)), { minLength: 1, maxLength: 70 });
-    fc.assert(
+    await fc.assert(
       fc.property(sized, changes, (given, changed) => {
         const records = given.map(([record, size]) => {
           return size === null ? record : { ...record, value: new Uint8Array(size), headers: [] };
@@ -254,8 +254,8 @@ describe('record batches', () => {
     );
   });
 
-  test('of random bytes are corrupt or records', () => {
-    fc.assert(
+  test('of random bytes are corrupt or records', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), fc.nat(7), (noise, codec) => {
         const batch = new Uint8Array(BATCH_HEADER_BYTES + noise.length);
         batch.set(noise, BATCH_HEADER_BYTES);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ShardLister } from '../../src/broker/schedules/shard-lister.ts';
 import { ByteWriter } from '../../src/codec/writer.ts';
@@ -304,27 +304,22 @@ test('a window gives up each live entry once and in time, whatever happens betwe
   );
   const budget = fc.constantFrom(20, 300, 1_000, 100_000);
   await fc.assert(
-    fc.asyncProperty(
-      budget,
-      fc.constantFrom(1, 8),
-      steps,
-      async (budgetBytes, rangeRecords, drawn) => {
-        const shard = new Shard(budgetBytes, rangeRecords);
-        for (const [name, argument] of drawn) {
-          if (name === 'pass') shard.nowMs += argument;
-          else if (name === 'hold') shard.held.delete(argument) || shard.held.add(argument);
-          else if (name === 'read') for (let n = 0; n < argument; n++) shard.read();
-          else await shard[name](argument);
-          shard.check();
-        }
-        shard.held.clear();
-        for (let n = 0; n < 10; n++) {
-          shard.nowMs += 100_000;
-          shard.settle();
-        }
-        expect([shard.waiting.size, shard.window.live.totals.weight]).toEqual([0, 0]);
-      },
-    ),
+    fc.property(budget, fc.constantFrom(1, 8), steps, async (budgetBytes, rangeRecords, drawn) => {
+      const shard = new Shard(budgetBytes, rangeRecords);
+      for (const [name, argument] of drawn) {
+        if (name === 'pass') shard.nowMs += argument;
+        else if (name === 'hold') shard.held.delete(argument) || shard.held.add(argument);
+        else if (name === 'read') for (let n = 0; n < argument; n++) shard.read();
+        else await shard[name](argument);
+        shard.check();
+      }
+      shard.held.clear();
+      for (let n = 0; n < 10; n++) {
+        shard.nowMs += 100_000;
+        shard.settle();
+      }
+      expect([shard.waiting.size, shard.window.live.totals.weight]).toEqual([0, 0]);
+    }),
     { numRuns: effort(1_000) },
   );
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { outcomesOf } from '../../src/client/admin/failed-items.ts';
 import { VarveError } from '../../src/client/errors.ts';
@@ -247,7 +247,7 @@ test.each(['queue', 'group'])(
   'a %s handles each event once, in key order',
   async (kind) => {
     await fc.assert(
-      fc.asyncProperty(sequences, (sequence) => play(kind === 'queue', sequence)),
+      fc.property(sequences, (sequence) => play(kind === 'queue', sequence)),
       { numRuns: EXAMPLES.length + effort(100, 5), examples: EXAMPLES },
     );
   },

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ruleOf } from '../../src/schedule/stored-records.ts';
 import { firstTick, nextTick } from '../../src/schedule/ticks.ts';
@@ -17,10 +17,10 @@ const change = fc.constantFrom(
   ...Object.entries(ZONES).flatMap(([timeZone, days]) => days.map((day) => ({ timeZone, day }))),
 );
 
-test('a daily time ticks once on each local day, however late or early the leaders are', () => {
+test('a daily time ticks once on each local day, however late or early the leaders are', async () => {
   const time = fc.tuple(fc.constantFrom(0, 15, 30, 59), fc.constantFrom(0, 1, 2, 3, 23));
   const skews = fc.array(fc.integer({ min: -HOUR_MS, max: 3 * HOUR_MS }), { minLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(change, time, skews, ({ timeZone, day }, [minute, hour], skewsMs) => {
       const repeat = { cron: `${minute} ${hour} * * *`, timeZone, everyMs: 0 };
       const local = new Intl.DateTimeFormat('en-CA', { timeZone });
@@ -38,8 +38,8 @@ const every = fc
   .integer({ min: 1_000, max: 30 * DAY_MS })
   .map((everyMs) => ({ cron: '', timeZone: '', everyMs }));
 
-test('an interval keeps its phase, and goes on with the first tick that is still to come', () => {
-  fc.assert(
+test('an interval keeps its phase, and goes on with the first tick that is still to come', async () => {
+  await fc.assert(
     fc.property(every, fc.integer({ min: -DAY_MS, max: 99 * DAY_MS }), (repeat, lateMs) => {
       const sinceMs = (nextTick(repeat, START_MS, START_MS + lateMs) as number) - START_MS;
       expect(sinceMs % repeat.everyMs).toBe(0);
@@ -49,11 +49,11 @@ test('an interval keeps its phase, and goes on with the first tick that is still
   );
 });
 
-test('the same rule leaves the tick as it is, overdue or not, unless the clock was days ahead', () => {
+test('the same rule leaves the tick as it is, overdue or not, unless the clock was days ahead', async () => {
   const cron = fc
     .constantFrom('* * * * * *', '30 2 * * *', '@monthly')
     .map((cron) => ({ cron, timeZone: '', everyMs: 0 }));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(every, cron),
       fc.integer({ min: -DAY_MS, max: 99 * DAY_MS }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ByteReader } from '../../src/codec/reader.ts';
 import type { Api } from '../../src/kafka/api.ts';
 import { servedApis } from '../../src/kafka/api-table.ts';

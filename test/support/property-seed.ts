@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /**
  * `PROPERTY_SEED` lets property tests begin with another seed. Without it each run tries the same

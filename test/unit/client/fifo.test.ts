@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Fifo } from '../../../src/client/fifo.ts';
 
-test('a queue behaves as an array does', () => {
+test('a queue behaves as an array does', async () => {
   const step = fc.oneof(fc.constant('shift' as const), fc.constant('remove' as const), fc.nat(9));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const fifo = new Fifo<number>();
       let model: number[] = [];

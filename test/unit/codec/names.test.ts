@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { asciiName } from '../../../src/codec/names.ts';
 
-test('a name is decoded whatever was decoded before it', () => {
+test('a name is decoded whatever was decoded before it', async () => {
   const names = fc.array(fc.string({ maxLength: 3 }), { minLength: 500 });
-  fc.assert(
+  await fc.assert(
     fc.property(names, (all) => {
       expect(all.map((name) => asciiName(Buffer.from(`<${name}>`), 1, name.length))).toEqual(all);
     }),

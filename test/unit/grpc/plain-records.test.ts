@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Compression } from '../../../src/codec/compression.ts';
 import { CorruptError } from '../../../src/codec/reader.ts';
@@ -104,10 +104,10 @@ test('a piece that ends inside a batch is refused', () => {
   expect(() => offsetsIn(portionsOf([bytes.subarray(0, 30)], 0, limits))).toThrow();
 });
 
-test('whatever bytes a producer put where records should be, they are read or refused as corrupt', () => {
+test('whatever bytes a producer put where records should be, they are read or refused as corrupt', async () => {
   const bytes = fc.uint8Array({ minLength: 0, maxLength: 80 });
   const codec = fc.constantFrom(...Object.values(Compression));
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, codec, fc.nat(5), (payload, compression, count) => {
       const builder = new BatchBuilder({
         compression,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { JsonReader } from '../../../src/http/json-reader.ts';
 import { MAX_ENTRIES, parseRequest } from '../../../src/http/json-requests.ts';
@@ -67,7 +67,7 @@ test('it also pauses inside one large value', () => {
   expect(`${parsed('Append', body, 'json')['values']}` === value).toBe(true);
 });
 
-test('the reader agrees with JSON.parse', () => {
+test('the reader agrees with JSON.parse', async () => {
   const tokens = fc.constantFrom(...'{}[],:"\\-+.e01 \n', 'true', 'null', '"a"', '\\u00e9');
   const property = fc.property(
     fc.oneof(fc.json({ maxDepth: 9 }), fc.string({ unit: tokens })),
@@ -76,7 +76,7 @@ test('the reader agrees with JSON.parse', () => {
       else expect(() => JSON.parse(text)).toThrow();
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 3000 });
+  await fc.assert(property, { seed: 1, numRuns: 3000 });
 });
 
 test.each<[Format, string | number[], string]>([

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   arrivalBefore,
@@ -11,10 +11,10 @@ import '../../support/property-seed.ts';
 
 const HOUR_MS = 3_600_000;
 
-test('no record ever counts as older than an arrival that covers it', () => {
+test('no record ever counts as older than an arrival that covers it', async () => {
   const arrival = fc.record({ fromOffset: fc.nat(200), timeMs: fc.nat(200) });
   const rising = fc.array(fc.nat(9), { maxLength: 200, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(rising, fc.array(arrival), (steps, others) => {
       const all = [
         ...steps.map((step, at) => ({ fromOffset: at, timeMs: at * 9 + step })),

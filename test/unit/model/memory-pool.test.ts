@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { MemoryPool } from '../../../src/model/memory-pool.ts';
 import { firstSeed } from '../../support/property-seed.ts';
@@ -10,7 +10,7 @@ test('many client ids do not hide a user from eviction', () => {
   expect([...pool.evictionOrder()]).toEqual(['by1', 'by2', 'bx1', 'ax1']);
 });
 
-test('each owner counts for the reservations below it', () => {
+test('each owner counts for the reservations below it', async () => {
   const owners = ['', 'a', 'b', 'ax', 'ay', 'bx'];
   const step = fc.tuple(fc.nat(5), fc.constantFrom(...owners), fc.option(fc.nat(3), { freq: 3 }));
   const counts = fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
@@ -27,5 +27,5 @@ test('each owner counts for the reservations below it', () => {
       }
     }
   });
-  fc.assert(counts, { seed: firstSeed });
+  await fc.assert(counts, { seed: firstSeed });
 });

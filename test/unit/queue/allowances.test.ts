@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Allowances } from '../../../src/queue/allowances.ts';
 import '../../support/property-seed.ts';
@@ -50,9 +50,9 @@ const steps = fc.array(
   { maxLength: 80, size: 'max' },
 );
 
-test('leaders never run more than the concurrency, whichever answers are lost or late', () => {
+test('leaders never run more than the concurrency, whichever answers are lost or late', async () => {
   const before = fc.array(fc.nat(3), { minLength: 3, maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(before, fc.integer({ min: 1, max: 9 }), steps, (running, spare, drawn) => {
       const facts = factsOf({ concurrency: sum(running) + spare });
       const [allowances, all] = [new Allowances(0), leaders(running)];
@@ -75,8 +75,8 @@ test('leaders never run more than the concurrency, whichever answers are lost or
   );
 });
 
-test('in any span of time leaders get no more tokens than the rate and one burst', () => {
-  fc.assert(
+test('in any span of time leaders get no more tokens than the rate and one burst', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 500 }),
       steps,
@@ -107,8 +107,8 @@ test('in any span of time leaders get no more tokens than the rate and one burst
   );
 });
 
-test('hungry leaders use the whole rate, in equal shares', () => {
-  fc.assert(
+test('hungry leaders use the whole rate, in equal shares', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 10, max: 2_000 }), (rateJobs) => {
       const [allowances, all, facts] = [new Allowances(0), leaders(), factsOf({ rateJobs })];
       const got = [0, 0, 0];
@@ -122,10 +122,10 @@ test('hungry leaders use the whole rate, in equal shares', () => {
   );
 });
 
-test('the slots of a former leader stay taken until its partition is loaded, or claims end', () => {
+test('the slots of a former leader stay taken until its partition is loaded, or claims end', async () => {
   const ends = fc.constantFrom('vanishes', 'restarts', 'hands over');
   const drawn = [fc.integer({ min: 2, max: 9 }), fc.nat(CLAIM_MS), ends, fc.boolean()] as const;
-  fc.assert(
+  await fc.assert(
     fc.property(...drawn, (concurrency, afterMs, end, isLoaded) => {
       const [allowances, all] = [new Allowances(0), leaders([concurrency, 0, 0])];
       for (const leader of all) ask(allowances, leader, factsOf({ concurrency }), 0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CorruptError } from '../../../src/codec/reader.ts';
 import { CHUNK_OFFSETS, decodeChunk, encodeJobs, newJob } from '../../../src/queue/job-chunks.ts';
@@ -35,8 +35,8 @@ const details = fc.record({
   drops: byOffset(fc.record({ offset, leaderEpoch: fc.integer({ min: -1 }) })),
 });
 
-test('a chunk keeps jobs and drops, and errors only if it may', () => {
-  fc.assert(
+test('a chunk keeps jobs and drops, and errors only if it may', async () => {
+  await fc.assert(
     fc.property(byOffset(job), details, (jobs, { hasErrors, drops }) => {
       const withHoles = jobs.flatMap((each) => [undefined, each]);
       const bytes = encodeJobs(withHoles, { hasErrors, drops });
@@ -74,9 +74,9 @@ test('a stored chunk of format 2 is read', () => {
   );
 });
 
-test('a damaged chunk is called corrupt, or has only offsets of its own', () => {
+test('a damaged chunk is called corrupt, or has only offsets of its own', async () => {
   const damage = fc.record({ at: fc.nat(), byte: fc.nat(255), cuts: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(byOffset(job), details, damage, (jobs, more, { at, byte, cuts }) => {
       const bytes = encodeJobs(jobs, more);
       fc.pre(bytes.length > 0);

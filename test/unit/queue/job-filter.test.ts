@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { matcherOf } from '../../../src/queue/job-filter.ts';
 
 const takes = (keys: string[], key: string | null) =>
   matcherOf({ keys, headers: [] })({ key: key === null ? null : Buffer.from(key), headers: [] });
 
-test('a pattern matches as its regular expression does', () => {
+test('a pattern matches as its regular expression does', async () => {
   const tokens = { a: 'a', é: 'é', '.': '\\.', '*': '.*', '\\*': '\\*', '\\\\': '\\\\' };
   const pattern = fc.array(fc.constantFrom(...Object.keys(tokens), 'a', '*'), { maxLength: 5 });
   const key = fc.array(fc.constantFrom(...'aaaé.*\\\n'), { maxLength: 5 });
@@ -13,7 +13,7 @@ test('a pattern matches as its regular expression does', () => {
     const expression = new RegExp(`^${parts.map((part) => tokens[part]).join('')}$`, 's');
     expect(takes([parts.join('')], letters.join(''))).toBe(expression.test(letters.join('')));
   });
-  fc.assert(property, { seed: 1, numRuns: 5_000 });
+  await fc.assert(property, { seed: 1, numRuns: 5_000 });
 });
 
 test('one pattern is enough, and none matches a missing key', () => {

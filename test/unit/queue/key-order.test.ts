@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { PartitionJobs } from '../../../src/queue/partition-jobs.ts';
 
@@ -71,7 +71,7 @@ function partition(log: number[]) {
   return { steps, stored, now: () => ({ jobs, taken }) };
 }
 
-test('the records of a key are offered in order and none is lost, whatever fails', () => {
+test('the records of a key are offered in order and none is lost, whatever fails', async () => {
   const common = ['read', 'scan', 'take', 'accept', 'accept', 'save', 'commit'];
   const step = fc.tuple(
     fc.constantFrom(...common, ...common, 'retry', 'timeOut', 'failOver'),
@@ -101,7 +101,7 @@ test('the records of a key are offered in order and none is lost, whatever fails
       });
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 150 });
+  await fc.assert(property, { seed: 1, numRuns: 150 });
 });
 
 test('100,000 records behind one key cost the stored state nothing', () => {

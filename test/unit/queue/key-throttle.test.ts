@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { BURST_MS } from '../../../src/queue/allowances.ts';
 import { KeyThrottle } from '../../../src/queue/key-throttle.ts';
@@ -78,7 +78,7 @@ function partition(log: number[], limits, isOrdered: boolean) {
   return { steps, finished, jobs: () => jobs };
 }
 
-test('keys keep to their limits, and no record is lost or stuck, wherever the leader dies', () => {
+test('keys keep to their limits, and no record is lost or stuck, wherever the leader dies', async () => {
   const common = ['read', 'scan', 'wait', 'take', 'accept', 'save'];
   const step = fc.tuple(
     fc.constantFrom(...common, ...common, 'take', 'retry', 'drop', 'failOver'),
@@ -108,7 +108,7 @@ test('keys keep to their limits, and no record is lost or stuck, wherever the le
       });
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 150 });
+  await fc.assert(property, { seed: 1, numRuns: 150 });
 });
 
 /** One key with a rate of one job a second. `fill` starts as many jobs as that allows. */
@@ -132,7 +132,7 @@ test('jobs that are given back at once cost their key nothing', () => {
   expect(fill(10)).toHaveLength(50);
 });
 
-test('jobs that are given back, however late, give their key no second burst', () => {
+test('jobs that are given back, however late, give their key no second burst', async () => {
   const step = fc.tuple(fc.constantFrom(0, 0, 300, 1_000, 2_500, 20_000), fc.nat(9), fc.nat(9));
   const property = fc.property(fc.nat(7), fc.array(step, { maxLength: 30 }), (more, steps) => {
     const { throttle, fill } = keyWithBurst(1 + more);
@@ -147,10 +147,10 @@ test('jobs that are given back, however late, give their key no second burst', (
       for (const [first, before] of starts.slice(0, last).entries())
         expect(last - first).toBeLessThan(more + 0.001 + (ms - before.ms + BURST_MS) / 1_000);
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
 });
 
-test('an offset queue behaves like an array', () => {
+test('an offset queue behaves like an array', async () => {
   const gap = fc.constantFrom(0, 0, 0, 0, 0, 1, 127, 128, 16_384, 2 ** 32, 2 ** 43 + 1);
   const property = fc.property(fc.array(gap, { maxLength: 300, size: 'max' }), (gaps) => {
     const [queue, model] = [new OffsetQueue(), []];
@@ -160,5 +160,5 @@ test('an offset queue behaves like an array', () => {
     }
     expect([queue.size, queue.peek(), ...queue]).toEqual([model.length, model[0], ...model]);
   });
-  fc.assert(property, { seed: 1, numRuns: 50 });
+  await fc.assert(property, { seed: 1, numRuns: 50 });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { decodeJobs } from '../../../src/queue/job-chunks.ts';
 import { PartitionJobs } from '../../../src/queue/partition-jobs.ts';
@@ -36,7 +36,7 @@ function shard() {
   };
 }
 
-test('a load gives what the last save knew, whichever saves were lost or late before it', () => {
+test('a load gives what the last save knew, whichever saves were lost or late before it', async () => {
   const step = fc.tuple(
     fc.constantFrom('begin', 'finish', 'retry', 'reject', 'save', 'late'),
     fc.nat(300),
@@ -71,7 +71,7 @@ test('a load gives what the last save knew, whichever saves were lost or late be
       startOffset: loaded[0]?.offset ?? nextOffset,
     });
   });
-  fc.assert(property, { seed: 1, numRuns: 100 });
+  await fc.assert(property, { seed: 1, numRuns: 100 });
 });
 
 test('a load fences every earlier writer', () => {

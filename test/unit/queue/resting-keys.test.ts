@@ -1,8 +1,8 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { RestingKeys } from '../../../src/queue/resting-keys.ts';
 
-test('a key is kept until it has recovered, and for at most about twice its wait', () => {
+test('a key is kept until it has recovered, and for at most about twice its wait', async () => {
   const step = fc.tuple(
     fc.nat(3_000),
     fc.oneof(fc.integer({ min: 1, max: 5_000 }), fc.constant(1e6)),
@@ -24,5 +24,5 @@ test('a key is kept until it has recovered, and for at most about twice its wait
     }
     expect(keys.size).toBe(0);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CorruptError } from '../../../src/codec/reader.ts';
 import { brokerEpoch, leaderEpoch, nodeId, offset } from '../../../src/model/ids.ts';
@@ -69,8 +69,8 @@ function rewritten(name: string, encoded: Uint8Array): Uint8Array {
   return new Uint8Array(type.encode(type.decode(encoded)).finish());
 }
 
-test('requests mean the same to protobufjs', () => {
-  fc.assert(
+test('requests mean the same to protobufjs', async () => {
+  await fc.assert(
     fc.property(requests, (message) => {
       const encoded = request.encode(message);
       expect(request.decode(encoded)).toEqual(message);
@@ -79,8 +79,8 @@ test('requests mean the same to protobufjs', () => {
   );
 });
 
-test('answers mean the same to protobufjs, in one piece or several', () => {
-  fc.assert(
+test('answers mean the same to protobufjs, in one piece or several', async () => {
+  await fc.assert(
     fc.property(responses, (message) => {
       const encoded = response.encode(message);
       expect(response.decode(encoded)).toEqual(message);
@@ -90,8 +90,8 @@ test('answers mean the same to protobufjs, in one piece or several', () => {
   );
 });
 
-test('damaged messages are refused by name, or mean something else', () => {
-  fc.assert(
+test('damaged messages are refused by name, or mean something else', async () => {
+  await fc.assert(
     fc.property(requests, fc.nat(), fc.nat({ max: 255 }), (message, at, value) => {
       const damaged = request.encode(message);
       if (damaged.length > 0) damaged[at % damaged.length] = value;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { idOf } from '../../../../src/backup/archive.ts';
 import { EndFinder } from '../../../../src/backup/restore/time-end.ts';
@@ -12,7 +12,7 @@ const COMPACTED = {
   'min.cleanable.dirty.ratio': '0',
 };
 
-test('the end is the first that leaves the fewest records on the wrong side', () => {
+test('the end is the first that leaves the fewest records on the wrong side', async () => {
   const property = fc.property(fc.array(fc.boolean()), (areLater) => {
     const finder = new EndFinder({ min: 0, max: areLater.length });
     for (const [offset, isLater] of areLater.entries()) finder.add(offset, 1, isLater);
@@ -24,7 +24,7 @@ test('the end is the first that leaves the fewest records on the wrong side', ()
     const wrong = (end) => end.laterKept + end.earlierLeftOut;
     expect(finder.result(areLater.length)).toEqual(ends.sort((a, b) => wrong(a) - wrong(b))[0]);
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 test('a fast clock cuts nothing off, and old timestamps from after a later backup stay out', async () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { Allowances } from '../../../../src/queue/allowances.ts';
 import { effort } from '../../../support/effort.ts';
@@ -265,7 +265,7 @@ test('under any limits and side traffic, a backlog uses most of them, and no mor
     sideMs: fc.constantFrom(130, 1_000, 3_000),
     workers: fc.constantFrom([30], [3, 3], [1, 1, 8]),
   });
-  const property = fc.asyncProperty(drawn, async (plan) => {
+  const property = fc.property(drawn, async (plan) => {
     const { rate, concurrency, nodes, backlogs, jobMs, sideMs, workers } = plan;
     fc.pre(rate !== undefined || concurrency !== undefined);
     const spec = { concurrency, rate: rate && { jobs: rate } };

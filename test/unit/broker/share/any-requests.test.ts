@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ACCEPT, acquiredIn, EARLIEST, RELEASE, RENEW, range, shareWorld } from './share-world.ts';
 
@@ -36,7 +36,7 @@ const steps = fc.array(
 
 // Random bytes never get as far as an open session.
 test('whatever members send, each delivery has a count of its own, and only an accepted record never returns', async () => {
-  const property = fc.asyncProperty(steps, async (drawn) => {
+  const property = fc.property(steps, async (drawn) => {
     const { world, send, member, counts } = await shareWorld({
       ...EARLIEST,
       'share.record.lock.duration.ms': '2000',

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseJsonRecord } from '../../../../src/cli/input/json-record.ts';
 import { recordFields } from '../../../../src/codec/record-text.ts';
 
 const parse = (text: string) => parseJsonRecord(Buffer.from(text));
 
-test('what consume prints is read as the record that it was', () => {
+test('what consume prints is read as the record that it was', async () => {
   const bytes = fc.option(
     fc.oneof(
       fc.uint8Array({ maxLength: 40 }),
@@ -18,7 +18,7 @@ test('what consume prints is read as the record that it was', () => {
     JSON.stringify(value, (_, part) =>
       part?.type === 'Buffer' || part instanceof Uint8Array ? [...(part.data ?? part)] : part,
     );
-  fc.assert(
+  await fc.assert(
     fc.property(record, (stored) => {
       const line = JSON.stringify({ partition: 1, ...recordFields({ offset: 7, ...stored }) });
       const { key, value, headers, timestampMs } = parse(line);

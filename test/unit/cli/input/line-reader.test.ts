@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LineReader } from '../../../../src/cli/input/line-reader.ts';
 
@@ -21,9 +21,9 @@ function read(chunks: readonly Uint8Array[], more: object = {}): [number, Buffer
 const texts = (...chunks: string[]): string[] =>
   read(chunks.map((chunk) => Buffer.from(chunk))).map(([, line]) => line.toString('latin1'));
 
-test('lines are the same however the bytes are cut into chunks', () => {
+test('lines are the same however the bytes are cut into chunks', async () => {
   const byte = fc.oneof(fc.constant(0x0a), fc.nat(255));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(byte), fc.array(fc.nat(20)), (bytes, sizes) => {
       const input = Uint8Array.from(bytes);
       const chunks: Uint8Array[] = [];
@@ -63,9 +63,9 @@ test('a carriage return ends a line, alone or with a line feed, unless it is kep
   expect(textsBy(false)).toEqual(['a', '', 'b', '', 'c']);
 });
 
-test('the lines are the same however the input is cut', () => {
+test('the lines are the same however the input is cut', async () => {
   const piece = fc.string({ unit: fc.constantFrom('a', '\r', '\n'), maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece), (pieces) => {
       const chunks = pieces.map((each) => Buffer.from(each));
       const lines = pieces.join('').split(/\r\n|\r|\n/);

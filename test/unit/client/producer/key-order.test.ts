@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { KeyOrder, KeyPlace } from '../../../../src/client/producer/key-order.ts';
 import { firstSeed } from '../../../support/property-seed.ts';
@@ -6,7 +6,7 @@ import { firstSeed } from '../../../support/property-seed.ts';
 const arrivals = fc.tuple(fc.constantFrom('a', 'b'), fc.constantFrom('plain', 'with id'));
 const steps = fc.array(fc.oneof(arrivals, arrivals, fc.nat()), { maxLength: 40, size: 'max' });
 
-test('a call is free exactly when no earlier call of its key is of the other kind', () => {
+test('a call is free exactly when no earlier call of its key is of the other kind', async () => {
   const property = fc.property(steps, (all) => {
     const [order, waiting] = [new KeyOrder(), []];
     for (const step of all) {
@@ -18,5 +18,5 @@ test('a call is free exactly when no earlier call of its key is of the other kin
       expect(waiting.map(({ isFree }) => isFree)).toEqual(expected);
     }
   });
-  fc.assert(property, { seed: firstSeed });
+  await fc.assert(property, { seed: firstSeed });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Partitioners } from 'kafkajs';
 import { expect, test } from 'vitest';
 import { partitionChoice, StickyPartitioner } from '../../../../src/client/producer/partitioner.ts';
@@ -20,10 +20,10 @@ test('without a key the partition stays until its batch is closed, then is anoth
   }
 });
 
-test('kafkajs-legacy puts any key where the LegacyPartitioner does', () => {
+test('kafkajs-legacy puts any key where the LegacyPartitioner does', async () => {
   const theirs = Partitioners.LegacyPartitioner();
   const partitionMetadata = Array(1_009).fill({ leader: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40, size: 'max' }), (key) => {
       const message = { key: Buffer.from(key) };
       expect(partitionChoice('kafkajs-legacy')('t', key, 1_009)).toBe(

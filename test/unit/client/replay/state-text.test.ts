@@ -1,5 +1,5 @@
 import assert from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { revive, StateWriter } from '../../../../src/client/replay/state-text.ts';
 
@@ -9,7 +9,7 @@ function reloaded(state) {
   return writer.hasTags ? revive(json) : json;
 }
 
-test('any state of plain data, Maps, Sets, Dates, BigInts and bytes is loaded as it was', () => {
+test('any state of plain data, Maps, Sets, Dates, BigInts and bytes is loaded as it was', async () => {
   const anything = fc.anything({
     withMap: true,
     withSet: true,
@@ -23,7 +23,7 @@ test('any state of plain data, Maps, Sets, Dates, BigInts and bytes is loaded as
       fc.constantFrom(null, undefined, true, /a/gi, Buffer.from('é'), new ArrayBuffer(2)),
     ],
   });
-  fc.assert(
+  await fc.assert(
     fc.property(anything, (state) => assert.deepStrictEqual(reloaded(state), state)),
     { numRuns: 500 },
   );

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { PartitionScan, type ScanDeps } from '../../../../src/console/records/partition-scan.ts';
 
@@ -17,7 +17,7 @@ function logOf(offsets: readonly number[], value: Uint8Array, onRead = () => {})
 test('finds each match once and in order, whatever the gaps and wherever a page ends', async () => {
   const small = fc.integer({ min: 1, max: 6 });
   const stored = fc.uniqueArray(fc.nat(120), { maxLength: 80, size: 'max' });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     stored,
     fc.boolean(),
     small,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { memoryEnv } from '../../../../src/env/memory-env.ts';
 import { noMetrics } from '../../../../src/telemetry/no-metrics.ts';
@@ -20,7 +20,7 @@ test('a manifest of many pages has what a list has, and retention counts each by
     fc.tuple(fc.constantFrom('append', 'append', 'keep', 'replace'), fc.nat(45)),
     { minLength: 10, maxLength: 30 },
   );
-  const property = fc.asyncProperty(steps, async (drawn) => {
+  const property = fc.property(steps, async (drawn) => {
     const objects = new PartitionObjects(
       { topicId: 't', partition: 0 },
       new Bucket(new MemoryStore(), timers, noMetrics),

@@ -38,5 +38,19 @@ jobs:
         with:
           node-version: 26
       - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
+      # One for each `.python-version`. The last is the default.
+      - uses: actions/setup-python@v6
+        with:
+          python-version: |
+            3.11
+            3.14
+            3.15
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends wine wine64
       - run: sudo env "PATH=$PATH" npm run conformance -- --long

@@ -1,18 +1,27 @@
-import { copyFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { hash } from 'node:crypto';
+import { copyFileSync, readdirSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { LoadJob } from '../load/job.ts';
 import type { Child } from '../run/child.ts';
 import type { Workspace } from '../run/workspace.ts';
+import { UnavailableError } from '../system.ts';
 import { digestOf, installOnce, requireProgram, runInstaller } from './install.ts';
 
-const VERSION = '4.3.1';
+const VERSION = '4.4.0';
 const SOURCES = fileURLToPath(new URL('./kafka/', import.meta.url));
 
-const LOADS = ['Load', 'Perf'] as const;
+const JAVA = '25';
+
+/** Kafka's codecs load native code, and it unmaps files by `Unsafe`. Java would warn of both. */
+export const JVM_PERMISSIONS: readonly string[] = [
+  '--enable-native-access=ALL-UNNAMED',
+  '--sun-misc-unsafe-memory-access=allow',
+];
 
 /** `Load` is the bench's own, `Perf` Kafka's ProducerPerformance. */
-export type JavaLoadName = (typeof LOADS)[number];
+export type JavaLoadName = 'Load' | 'Perf';
 
 export interface JavaLoadOptions {
   /** The producer gets no settings for speed. */
@@ -36,18 +45,29 @@ export function installKafkaJars(): string {
   });
 }
 
+/**
+ * Compiles the Java files of a folder against jars, once; returns the folder of the classes.
+ *
+ * @throws UnavailableError only for a missing compiler: a source that it refuses is a failure
+ */
+export function compileJava(from: string, jars: readonly string[]): string {
+  const classPath = jars.join(delimiter);
+  const key = hash('sha256', `${JAVA} ${classPath} ${digestOf(from)}`).slice(0, 12);
+  return installOnce(`java-classes-${key}`, (folder) => {
+    const release = ['--release', JAVA];
+    if (spawnSync('javac', [...release, '-version']).status !== 0) {
+      throw new UnavailableError(`there is no \`javac\` of Java ${JAVA} or later`);
+    }
+    const sources = readdirSync(from).filter((name) => name.endsWith('.java'));
+    const args = [...release, '-cp', classPath, '-d', folder, ...sources];
+    execFileSync('javac', args, { cwd: from, stdio: 'pipe' });
+  });
+}
+
 /** Gets Kafka's jars and compiles the load programs, each once. */
 export function installKafka(): KafkaPrograms {
-  const jars = installKafkaJars();
-  const load = installOnce(`kafka-load-${digestOf(SOURCES)}`, (folder) => {
-    requireProgram('javac', '-version');
-    const sources = [...LOADS, 'Groups', 'Shares', 'Transactions'].map((name) =>
-      join(SOURCES, `${name}.java`),
-    );
-    const args = ['-cp', join(jars, '*'), '-d', folder, ...sources];
-    runInstaller({ file: 'javac', args, cwd: folder });
-  });
-  return { classPath: [join(jars, '*'), load] };
+  const jars = join(installKafkaJars(), '*');
+  return { classPath: [jars, compileJava(SOURCES, [jars])] };
 }
 
 /** Starts main classes with the flags that Kafka's own scripts give the JVM. */
@@ -83,6 +103,7 @@ export class KafkaJvm {
 }
 
 const JVM_FLAGS = [
+  ...JVM_PERMISSIONS,
   '-server',
   '-XX:+UseG1GC',
   '-XX:MaxGCPauseMillis=20',

@@ -13,7 +13,7 @@ import {
 
 /** The library and its header come with the module for Go that stands on it. */
 const MODULE = 'github.com/confluentinc/confluent-kafka-go/v2';
-const VERSION = '2.11.1';
+const VERSION = '2.16.1';
 const SOURCES = fileURLToPath(new URL('./librdkafka/', import.meta.url));
 /** What the library leaves to the system. */
 const SYSTEM_LIBRARIES = ['-lm', '-ldl', '-lpthread', '-lrt'];
@@ -35,7 +35,7 @@ export function installLibrdkafka(): string {
     requireProgram('gcc', '--version');
     const source = [join(SOURCES, 'load.c'), '-o', join(folder, 'load')];
     const linked = [join(library, archive), ...SYSTEM_LIBRARIES];
-    const args = ['-std=gnu11', '-O2', '-Wall', '-isystem', library, ...source, ...linked];
+    const args = ['-std=gnu23', '-O2', '-Wall', '-isystem', library, ...source, ...linked];
     runInstaller({ file: 'gcc', args, cwd: folder });
   });
   return join(load, 'load');

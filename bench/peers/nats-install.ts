@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { digestOf, installOnce, requireProgram, runInstaller } from './install.ts';
 
-const VERSION = '2.15.2';
+const VERSION = '2.15.4';
 const SOURCES = fileURLToPath(new URL('./nats/', import.meta.url));
 
 export interface NatsPrograms {

@@ -41,6 +41,8 @@ export async function installOnce(
   if (existsSync(ready)) return folder;
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
+  // A build may take minutes, and would look like a hang.
+  console.error(`installing ${name}`);
   try {
     await fill(folder);
   } catch (error) {

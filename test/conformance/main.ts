@@ -40,8 +40,7 @@ async function main(): Promise<void> {
     process.exitCode = (await writeAdminMethods()) === 0 ? 0 : 1;
     return;
   }
-  // Java takes sources, and what it prints, for the text of the machine's language, which may be
-  // ASCII.
+  // Java reads its arguments and prints in the encoding of the locale, which may be ASCII.
   process.env['LC_ALL'] = 'C.UTF-8';
   const { server, client, 'write-table': writesTable } = values;
   const results =

@@ -44,11 +44,11 @@ export async function promtool(...args: readonly string[]): Promise<string> {
 
 /** By the Go module that has them. */
 const DEFINITIONS = {
-  'github.com/prometheus-operator/prometheus-operator@v0.85.0': [
+  'github.com/prometheus-operator/prometheus-operator@v0.96.0': [
     'example/prometheus-operator-crd/monitoring.coreos.com_podmonitors.yaml',
     'example/prometheus-operator-crd/monitoring.coreos.com_prometheusrules.yaml',
   ],
-  'github.com/cert-manager/cert-manager@v1.19.1': ['deploy/crds/cert-manager.io_certificates.yaml'],
+  'github.com/cert-manager/cert-manager@v1.22.0': ['deploy/crds/cert-manager.io_certificates.yaml'],
 };
 
 /** The files that define the custom kinds of the chart. Getting them takes Go. */

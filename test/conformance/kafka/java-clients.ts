@@ -1,8 +1,6 @@
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { installKafkaJars } from '../../../bench/peers/kafka-jvm.ts';
-import { installOnce, textOf } from '../cache.ts';
-import { execute } from '../command.ts';
+import { compileJava, installKafkaJars, JVM_PERMISSIONS } from '../../../bench/peers/kafka-jvm.ts';
 import type { Client, Program } from './client.ts';
 
 const sources = fileURLToPath(new URL('java/', import.meta.url));
@@ -10,30 +8,15 @@ const sources = fileURLToPath(new URL('java/', import.meta.url));
 /** One of our main classes beside the jars of Kafka that the bench installs. */
 export async function javaProgram(mainClass: string): Promise<Program> {
   const jars = join(installKafkaJars(), '*');
-  const classes = await installOnce('kafka-java', textOf(sources, '.java'), async (folder) => {
-    const files = [
-      'Features',
-      'Records',
-      'Administration',
-      'Listeners',
-      'Clients',
-      'MainClass',
-      'Tools',
-      'Group',
-      'Transcript',
-      'ToolRunner',
-    ];
-    const paths = files.map((file) => join(sources, `${file}.java`));
-    await execute('javac', ['-cp', jars, '-d', folder, ...paths]);
-  });
-  const options = ['-Xmx512m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1'];
+  const classes = compileJava(sources, [jars]);
+  const options = [...JVM_PERMISSIONS, '-Xmx512m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1'];
   const logging = `-Dlog4j2.configurationFile=${sources}log4j2.properties`;
   const args = [...options, logging, '-cp', [jars, classes].join(delimiter)];
   return { file: 'java', args: [...args, mainClass], groupArgs: [...args, 'Group'] };
 }
 
 export const javaClients: Client = {
-  name: 'Java 4.3',
+  name: 'Java 4.4',
   id: 'java',
   prepare: () => javaProgram('Clients'),
 };

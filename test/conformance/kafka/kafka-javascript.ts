@@ -1,5 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import { execute } from '../command.ts';
@@ -14,7 +13,7 @@ import { nodeProgram } from './node-clients.ts';
  * a compiler have to be there.
  */
 export const kafkaJavascript: Client = {
-  name: 'kafka-javascript 1.10 (Node, librdkafka)',
+  name: 'kafka-javascript 1.11 (Node, librdkafka)',
   id: 'kafka-javascript',
   prepare: () =>
     nodeProgram('kafka-javascript', {
@@ -26,7 +25,7 @@ export const kafkaJavascript: Client = {
 async function build(folder: string): Promise<void> {
   const cwd = join(folder, 'node_modules/@confluentinc/kafka-javascript');
   const sources = join(cwd, 'deps/librdkafka');
-  const headers = nodeHeaders();
+  const headers = await nodeHeaders(folder);
   // What is not there is found out before the minute that the library takes.
   await execute(process.env['CXX'] ?? 'c++', ['--version']);
   await unpackDebian(folder, ['libzstd-dev']);
@@ -67,28 +66,14 @@ const END_LINES = 15;
 const JOBS = String(availableParallelism());
 const QUICKLY = '--disable-debug-symbols';
 
-/**
- * A folder whose `include/node` is of the running Node: its own, or that of the package it came in.
- */
-function nodeHeaders(): string {
-  const require = createRequire(process.execPath);
-  const id = `node-${process.platform}-${process.arch}/package.json`;
-  const prefixes = [dirname(dirname(process.execPath))];
-  try {
-    prefixes.push(dirname(require.resolve(id)));
-  } catch {
-    // This Node did not come in that package.
-  }
-  const found = prefixes.find((prefix) => versionOf(prefix) === process.version);
-  if (found !== undefined) return found;
-  throw new Error(`there are no headers of Node ${process.version} in ${prefixes.join(' or ')}`);
-}
-
-function versionOf(prefix: string): string | undefined {
-  const file = join(prefix, 'include/node/node_version.h');
-  if (!existsSync(file)) return undefined;
-  const text = readFileSync(file, 'utf8');
-  const part = (name: string): string | undefined =>
-    new RegExp(`#define NODE_${name}_VERSION (\\d+)`).exec(text)?.[1];
-  return `v${part('MAJOR')}.${part('MINOR')}.${part('PATCH')}`;
+/** A folder whose `include/node` is of the running Node: its own, or that of its package on npm. */
+async function nodeHeaders(folder: string): Promise<string> {
+  const own = dirname(dirname(process.execPath));
+  if (existsSync(join(own, 'include/node/node_version.h'))) return own;
+  // The package `node` keeps only the program.
+  const name = `node-${process.platform}-${process.arch}`;
+  const prefix = join(folder, 'headers');
+  const options = ['--no-audit', '--no-fund', '--ignore-scripts', '--prefix', prefix];
+  await execute('npm', ['install', ...options, `${name}@${process.versions.node}`]);
+  return join(prefix, 'node_modules', name);
 }

@@ -35,7 +35,7 @@ export const kafkajs: Client = {
 };
 
 export const platformatic: Client = {
-  name: '@platformatic/kafka 2.12',
+  name: '@platformatic/kafka 2.20',
   id: 'platformatic',
   prepare: () => nodeProgram('platformatic'),
 };

@@ -115,6 +115,11 @@ function textOf(value: unknown): string {
   return value === '' ? 'empty' : String(value);
 }
 
+/** Fields that Kafka has renamed since, with the same bytes. */
+const FORMER_NAMES: Readonly<Record<string, string>> = {
+  'TxnOffsetCommitRequest.GenerationIdOrMemberEpoch': 'GenerationId',
+};
+
 function kafkaRows(
   fields: readonly FieldDefinition[],
   message: MessageDefinition,
@@ -123,7 +128,8 @@ function kafkaRows(
   const present = fields.filter((each) => includes(versions(each.versions), place.version));
   return inOrder(
     present.map((field) => {
-      const name = `${field.name[0]!.toLowerCase()}${field.name.slice(1)}`;
+      const theirs = FORMER_NAMES[`${message.name}.${field.name}`] ?? field.name;
+      const name = `${theirs[0]!.toLowerCase()}${theirs.slice(1)}`;
       const path = `${place.path}${name}`;
       const inner = fieldsOf(field, message);
       const rows = inner && kafkaRows(inner, message, { ...place, path: `${path}.` });

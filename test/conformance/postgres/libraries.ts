@@ -10,6 +10,7 @@ const PACKAGES = {
   'drizzle-orm': '0.45.4',
   pg: '8.23.1',
   postgres: '4.4.0',
+  // It generates `@prisma/client`, which has no release 8.
   prisma: '7.10.1',
   sequelize: '6.37.8',
   typeorm: '1.1.4',

@@ -29,7 +29,7 @@ const LIMIT_MS = 10 * 60_000;
 
 const LIBRARIES: readonly Library[] = [
   {
-    name: 'Kafka 4.3, Java `Admin`',
+    name: 'Kafka 4.4, Java `Admin`',
     prepare() {
       const classPath = javaClassPath(here('java/')).join(delimiter);
       return (server) => execute('java', [...JVM_FLAGS, '-cp', classPath, 'AdminMethods', server]);
@@ -131,7 +131,7 @@ function section(name: string, ours: readonly Call[], theirs: readonly Call[]): 
 
 ${count} of ${ours.length} calls work.
 
-| method | Varve | Kafka 4.3 as it comes |
+| method | Varve | Kafka 4.4 as it comes |
 | --- | --- | --- |
 ${rows.join('\n')}
 `;

@@ -6,7 +6,7 @@ import { javaProgram } from '../java-clients.ts';
 /** Main classes that the scripts of a Kafka start. */
 export const TOOLS = {
   'kafka-acls': 'org.apache.kafka.tools.AclCommand',
-  'kafka-configs': 'kafka.admin.ConfigCommand',
+  'kafka-configs': 'org.apache.kafka.tools.ConfigCommand',
   'kafka-console-consumer': 'org.apache.kafka.tools.consumer.ConsoleConsumer',
   'kafka-console-producer': 'org.apache.kafka.tools.ConsoleProducer',
   'kafka-console-share-consumer': 'org.apache.kafka.tools.consumer.ConsoleShareConsumer',

@@ -1,13 +1,5 @@
-import { readdirSync } from 'node:fs';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import {
-  digestOf,
-  installOnce,
-  requireProgram,
-  runInstaller,
-} from '../../../../bench/peers/install.ts';
-import { installKafka } from '../../../../bench/peers/kafka-jvm.ts';
+import { compileJava, installKafka, JVM_PERMISSIONS } from '../../../../bench/peers/kafka-jvm.ts';
 import { UnavailableError } from '../../../../bench/system.ts';
 import { MissingToolchainError } from '../../check.ts';
 
@@ -21,15 +13,7 @@ const SOURCES = fileURLToPath(new URL('java/', import.meta.url));
 export function javaClassPath(from: string = SOURCES): readonly string[] {
   try {
     const { classPath } = installKafka();
-    const programs = installOnce(`kafka-programs-utf8-${digestOf(from)}`, (folder) => {
-      requireProgram('javac', '-version');
-      const sources = readdirSync(from).map((name) => join(from, name));
-      // Where the locale says nothing, a compiler of Java 17 takes ASCII for granted, and so does a
-      // program.
-      const args = ['-encoding', 'UTF-8', '-cp', classPath[0]!, '-d', folder, ...sources];
-      runInstaller({ file: 'javac', args, cwd: folder });
-    });
-    return [...classPath, programs];
+    return [...classPath, compileJava(from, [classPath[0]!])];
   } catch (error) {
     if (error instanceof UnavailableError) throw new MissingToolchainError(error.message);
     throw error;
@@ -38,8 +22,8 @@ export function javaClassPath(from: string = SOURCES): readonly string[] {
 
 /** What a short-lived JVM is told: its start counts for more than its speed. */
 export const JVM_FLAGS: readonly string[] = [
+  ...JVM_PERMISSIONS,
   '-Xmx512m',
-  '-Dfile.encoding=UTF-8',
   '-XX:+UseSerialGC',
   '-XX:TieredStopAtLevel=1',
   `-Dlog4j2.configurationFile=${fileURLToPath(

@@ -15,7 +15,7 @@ import java.util.stream.Stream;
 public final class Tools {
   private static final String PACKAGE = "org.apache.kafka.tools.";
   private static final String TOPICS = PACKAGE + "TopicCommand";
-  private static final String CONFIGS = "kafka.admin.ConfigCommand";
+  private static final String CONFIGS = PACKAGE + "ConfigCommand";
   private static final String OFFSETS = PACKAGE + "GetOffsetShell";
   private static final String LOG_DIRS = PACKAGE + "LogDirsCommand";
   private static final String DELETE_RECORDS = PACKAGE + "DeleteRecordsCommand";

@@ -1,11 +1,9 @@
 import { deepStrictEqual } from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { compileJava } from '../../../../bench/peers/kafka-jvm.ts';
 import type { Client } from '../../../../src/client/main.ts';
 import { ClusterProcesses, LONG_SESSIONS } from '../../../support/cluster-processes.ts';
-import { installOnce, textOf } from '../../cache.ts';
-import { execute } from '../../command.ts';
 import { RunningProgram } from '../../running-program.ts';
 import { askOnce, coordinatorOf } from '../coordinators.ts';
 import { JVM_FLAGS, javaClassPath } from '../disk/java-programs.ts';
@@ -20,15 +18,10 @@ export const kafkaClassPath = (): readonly string[] =>
 /**
  * Compiles the folder `java` in a folder against jars, once. Returns the class path that runs it.
  */
-export async function withClasses(from: string, jars: readonly string[]): Promise<string[]> {
-  const sources = join(from, 'java');
-  const madeOf = textOf(sources, '.java') + jars.join();
-  const classes = await installOnce('transaction-programs', madeOf, async (to) => {
-    const files = readdirSync(sources).map((name) => join(sources, name));
-    await execute('javac', ['-proc:none', '-cp', jars.join(delimiter), '-d', to, ...files]);
-  });
-  return [...jars, classes];
-}
+export const withClasses = (from: string, jars: readonly string[]): string[] => [
+  ...jars,
+  compileJava(join(from, 'java'), jars),
+];
 
 export const startJava = (classPath: readonly string[], ...main: string[]): RunningProgram =>
   new RunningProgram(['java', ...JVM_FLAGS, '-cp', classPath.join(delimiter), ...main]);

@@ -118,7 +118,7 @@ export async function decoderReads(scene: TransactionScene): Promise<void> {
     lines = told.split('\n').filter((line) => line.includes('"transactionalId":"decoded"'));
     return lines.length >= 4;
   });
-  const states = lines.map((line) => Number(/"transactionStatus":(\d)/.exec(line)?.[1]));
-  deepStrictEqual(states, [0, 1, 2, 4], 'Empty, Ongoing, PrepareCommit and CompleteCommit');
+  const states = lines.map((line) => /"transactionStatus":"(\w+)"/.exec(line)?.[1]);
+  deepStrictEqual(states, ['Empty', 'Ongoing', 'PrepareCommit', 'CompleteCommit']);
   ok(lines[1]!.includes('"topic":"decoded","partitionIds":[0]'), lines[1]);
 }

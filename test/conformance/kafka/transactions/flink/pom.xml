@@ -1,4 +1,4 @@
-<!-- Flink and its connector for Kafka, with the Kafka client that it brings. Nothing is built here. -->
+<!-- Flink and its connector for Kafka, with the Kafka client that it brings. The latest connector is for Flink 2.2. Nothing is built here. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>varve.conformance</groupId>
@@ -28,8 +28,13 @@
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.20</version>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>1.7.36</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>

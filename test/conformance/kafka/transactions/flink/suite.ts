@@ -16,7 +16,7 @@ const QUIET = '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn';
  */
 const copiesOnce = (naming: 'INCREMENTING' | 'POOLING') => async (scene: TransactionScene) => {
   const { cluster, servers } = scene;
-  const classPath = await withClasses(here, [await mavenJars('flink', here)]);
+  const classPath = withClasses(here, [await mavenJars('flink', here)]);
   const [from, to] = [`${naming}-in`, `${naming}-out`];
   await scene.createTopics(from, to);
   await scene.send(from, numbers(COUNT));

@@ -286,7 +286,7 @@ class Client implements api.Client {
   #projectionDeps(
     topic: string | readonly string[],
     onClosed: () => void,
-    isMerged = true,
+    isMerged?: boolean,
   ): ProjectionDeps {
     const logger = this.#logger.child({ component: 'projection', topic: `${topic}` });
     return {
@@ -364,7 +364,7 @@ class Client implements api.Client {
     topic: string | readonly string[],
     options: ReplayOptions<Serialization, Serialization>,
     hooks: Pick<ReplayDeps<unknown, unknown>, 'needsTombstones' | 'onWaiting'>,
-    isMerged = false,
+    isMerged = true,
   ): Replay<unknown, unknown> {
     return new Replay(topic, options, {
       admin: this.admin(),

@@ -168,7 +168,7 @@ function* warningsOf({ old, target, existing, hasGrown }: CopyPlan): Generator<s
     yield `${from} has got records since it was copied, which ${target.name} lacks; a group with offsets in both stores gets them from both`;
   if (partitionCount % target.partitionCount !== 0)
     yield `an append across keys is split if its keys part in ${target.name}, and appendMany refuses such keys there`;
-  yield `snapshots and rights stay with ${from}, and projections rebuild; queues and groups that read ${from} continue after the copied events, unless they have a \`from\``;
+  yield `snapshots and rights stay with ${from}, and projections rebuild; queues and groups of ${from} get no new event until you give them ${target.name}, where they continue after the copied ones`;
   if (existing === undefined && isClosed(old) && !target.configs?.['allowed.writes'])
     yield `${from} is closed already, so ${target.name} gets the allowed.writes of a new store. If ${from} was copied before, ${target.name} will lack the events written to that copy`;
   if (existing !== undefined && !existing.topic.configs['copy.source'])

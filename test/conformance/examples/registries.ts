@@ -7,7 +7,8 @@ import { installOnce } from '../cache.ts';
 import { execute } from '../command.ts';
 import { Daemon, get } from '../deploy/tools.ts';
 
-const APICURIO = '3.3.3';
+/** 3.3.3 fails to return a Protobuf schema with an import that Confluent's client has registered. */
+const APICURIO = '2.3.1.Final';
 
 export interface Registry extends AsyncDisposable {
   answer(request: IncomingMessage): Promise<readonly [status: number, body: string]>;
@@ -44,14 +45,11 @@ export async function startApicurio(): Promise<Registry> {
     await execute('tar', ['-xzf', `${name}-all.tar.gz`], { cwd });
   });
   const port = await freePort();
-  const url = `http://127.0.0.1:${port}/apis/ccompat/v7`;
+  const url = `http://127.0.0.1:${port}/apis/ccompat/v6`;
   await using stack = new AsyncDisposableStack();
-  const options = [
-    ...['-Dquarkus.http.host=127.0.0.1', `-Dquarkus.http.port=${port}`],
-    ...['-Dquarkus.management.host=127.0.0.1', `-Dquarkus.management.port=${await freePort()}`],
-  ];
+  const options = ['-Dquarkus.http.host=127.0.0.1', `-Dquarkus.http.port=${port}`];
   const daemon = stack.use(
-    new Daemon(['java', ...options, '-jar', `${installed}/quarkus-run.jar`]),
+    new Daemon(['java', ...options, '-jar', `${installed}/${name}-runner.jar`]),
   );
   await daemon.ready(() => get(`${url}/subjects`));
   stack.move();

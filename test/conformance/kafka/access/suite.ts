@@ -336,53 +336,62 @@ export const accessSuite: Suite<Prepared> = {
       }
     },
 
-    'MirrorMaker 2 copies ACLs from Kafka, and on to a cluster whose access control is off': async (
-      prepared,
-    ) => {
-      const { workspace, kafka, varve, broker } = prepared;
-      await using off = new BrokerProcess(workspace.makeFolder('off'));
-      off.kafkaAddress = '127.0.0.1:0';
-      await off.start();
-      await createTopic(kafka.open, 'orders');
-      const acl = { resourceType: 2, resourceName: 'orders', principal: 'User:reader', host: '*' };
-      await call(kafka.open, 'CreateAcls', 3, { ...acl, operation: 3, permissionType: 3 });
-      const secured = { ...prepared.credentials('SCRAM-SHA-256'), username: 'admin' };
-      using mirror = await startMirrorMaker(prepared, [
-        ...[
-          'clusters = A, B, C',
-          'A->B.enabled = true',
-          'B->C.enabled = true',
-          'topics = .*orders',
-        ],
-        ...[`A.bootstrap.servers = ${kafka.open}`, `C.bootstrap.servers = ${off.kafkaAddress}`],
-        ...javaProperties(secured).map((line) => `B.${line}`),
-        ...[
-          'emit.heartbeats.enabled = false',
-          'emit.checkpoints.enabled = false',
-          'replication.factor = 1',
-        ],
-        ...['sync.topic.acls.interval.seconds = 1', 'refresh.topics.interval.seconds = 1'],
-        ...['A', 'B', 'C'].flatMap((each) => oneNode(each, each)),
-      ]);
-      const hasCopy = (server: string, resourceNameFilter: string) => async () => {
-        const filter = {
-          resourceTypeFilter: 2,
-          resourceNameFilter,
-          operation: 3,
-          permissionType: 3,
+    'MirrorMaker 2 copies ACLs from Kafka, and a cluster whose access control is off refuses them':
+      async (prepared) => {
+        const { workspace, kafka, varve, broker } = prepared;
+        await using off = new BrokerProcess(workspace.makeFolder('off'));
+        off.kafkaAddress = '127.0.0.1:0';
+        await off.start();
+        await createTopic(kafka.open, 'orders');
+        const acl = {
+          resourceType: 2,
+          resourceName: 'orders',
+          principal: 'User:reader',
+          host: '*',
         };
-        const { resources } = await call(server, 'DescribeAcls', 3, {
-          ...filter,
-          principalFilter: acl.principal,
-          hostFilter: '*',
-        });
-        return resources.length === 1;
-      };
-      await until('the ACL is copied', hasCopy(varve.open, 'A.orders'), 120_000);
-      await until('the ACL is copied on', hasCopy(off.kafkaAddress, 'B.A.orders'), 120_000);
-      doesNotMatch(mirror.log(), /(ERROR|WARN).*acl/i);
-      strictEqual(`${broker.log}${off.log}`.includes('unexpected error'), false);
-    },
+        await call(kafka.open, 'CreateAcls', 3, { ...acl, operation: 3, permissionType: 3 });
+        const secured = { ...prepared.credentials('SCRAM-SHA-256'), username: 'admin' };
+        using mirror = await startMirrorMaker(prepared, [
+          ...[
+            'clusters = A, B, C',
+            'A->B.enabled = true',
+            'B->C.enabled = true',
+            'topics = .*orders',
+          ],
+          ...[`A.bootstrap.servers = ${kafka.open}`, `C.bootstrap.servers = ${off.kafkaAddress}`],
+          ...javaProperties(secured).map((line) => `B.${line}`),
+          ...[
+            'emit.heartbeats.enabled = false',
+            'emit.checkpoints.enabled = false',
+            'replication.factor = 1',
+          ],
+          ...['sync.topic.acls.interval.seconds = 1', 'refresh.topics.interval.seconds = 1'],
+          ...['A', 'B', 'C'].flatMap((each) => oneNode(each, each)),
+        ]);
+        const hasCopy = (server: string, resourceNameFilter: string) => async () => {
+          const filter = {
+            resourceTypeFilter: 2,
+            resourceNameFilter,
+            operation: 3,
+            permissionType: 3,
+          };
+          const { resources } = await call(server, 'DescribeAcls', 3, {
+            ...filter,
+            principalFilter: acl.principal,
+            hostFilter: '*',
+          });
+          return resources.length === 1;
+        };
+        try {
+          await until('the ACL is copied', hasCopy(varve.open, 'A.orders'), 120_000);
+          const refusal = /sync ACL of topic B\.A\.orders\.\n.*access\.mode is off/;
+          await until('the ACL is refused', () => refusal.test(mirror.log()), 120_000);
+        } catch (error) {
+          throw new Error(`${error}\n${mirror.log().slice(-3_000)}`);
+        }
+        doesNotMatch(mirror.log(), /^(ERROR|WARN).*acl(?! of topic B\.A\.orders)/im);
+        strictEqual(`${broker.log}${off.log}`.includes('unexpected error'), false);
+      },
 
     'the log of the broker has no password and no token': async ({ broker, credentials }) => {
       match(broker.log, /SASL_AUTHENTICATION_FAILED/);

@@ -74,7 +74,7 @@ const REASONS = [
 
 /** The settings of a topic that this version of Kafka does not show. */
 const OWN_SETTINGS =
-  /^ {2}(durability|key\.index|deletion\.protection|retention\.ignored\.queues|errors\.deadletterqueue\.group\.enable|allowed\.writes|copy\.[a-z.]+|deduplication\.window\.ms|compression\.active)=.*\n/gm;
+  /^ {2}(durability|key\.index|deletion\.protection|retention\.ignored\.queues|errors\.deadletterqueue\.group\.enable|allowed\.writes|copy\.[a-z.]+|deduplication\.window\.ms|compression\.active|witness\.wait\.ms)=.*\n/gm;
 
 /** What must be equal: all that a tool prints, or the class and the reason of its error. */
 function essence({ code, output, complaints }: Finished): string {

@@ -17,7 +17,7 @@ const FOLDER = new URL('../fixtures/kafka-frames/', import.meta.url);
  * every version some that are made of the schema table, so that none is missing.
  */
 export function kafkaCorpus(): KafkaCorpus {
-  const frames = [...recorded(), ...made()];
+  const frames = [...recorded(), ...made.flat()];
   return new Map(
     servedApis.map(({ key }) => [key, frames.filter((frame) => keyOf(frame) === key)]),
   );
@@ -32,14 +32,15 @@ function recorded(): Uint8Array[] {
     .map((line) => new Uint8Array(Buffer.from(line, 'base64')));
 }
 
-const made = (): Uint8Array[] =>
+const made: readonly Uint8Array[][] = await Promise.all(
   messageCases()
     .filter(({ direction }) => direction === 'request')
-    .flatMap(({ api, version, codec, messages }, seed) =>
-      fc
-        .sample(messages, { seed, numRuns: MADE })
-        .map((message) => Buffer.concat([header(api, version, seed), encoded(codec, message)])),
-    );
+    .map(async ({ api, version, codec, messages }, seed) =>
+      (await fc.sample(messages, { seed, numRuns: MADE })).map((message) =>
+        Buffer.concat([header(api, version, seed), encoded(codec, message)]),
+      ),
+    ),
+);
 
 function header({ key, flexible }: Api, version: number, correlationId: number): Buffer {
   const bytes = Buffer.alloc(includes(flexible, version) ? 11 : 10);

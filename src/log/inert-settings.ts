@@ -4,6 +4,7 @@ import { setting } from '../config/setting.ts';
 const FOR_EVER = Number.MAX_SAFE_INTEGER;
 
 const NO_FLUSH = 'No effect: `durability` says when records are fsynced.';
+const NO_LAG = 'No effect: a closed segment is uploaded without a delay.';
 const NO_LEVEL = 'No effect: each codec runs at its default level.';
 
 const throttledReplicas = (key: string) =>
@@ -49,11 +50,20 @@ export const inertTopicSettings: AnySettingGroup = {
   flushMs: setting.ms({ key: 'flush.ms', default: FOR_EVER, doc: NO_FLUSH }),
   followerThrottledReplicas: throttledReplicas('follower.replication.throttled.replicas'),
   leaderThrottledReplicas: throttledReplicas('leader.replication.throttled.replicas'),
+  maxDecompressedBytes: setting.int({
+    key: 'max.decompressed.message.bytes',
+    default: 2_147_483_639,
+    min: 1,
+    max: 2_147_483_639,
+    doc: 'No effect: a broker limits the decompressed size of a batch, and not that of a record.',
+  }),
   preallocate: setting.boolean({
     key: 'preallocate',
     default: false,
     doc: 'No effect: a segment grows as it is written.',
   }),
+  copyLagBytes: setting.long({ key: 'remote.copy.lag.bytes', default: -1, min: -1, doc: NO_LAG }),
+  copyLagMs: setting.ms({ key: 'remote.copy.lag.ms', default: 0, min: -1, doc: NO_LAG }),
   segmentJitterMs: setting.ms({
     key: 'segment.jitter.ms',
     default: 0,

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { BrokerWorld, item, told } from '../broker/broker-world.ts';
 import { makeBatch } from './log-world.ts';
 
-/** Kafka's topic settings with their defaults, from `LogConfig` of 4.3.1. */
+/** Kafka's topic settings with their defaults, from `LogConfig` of 4.4.0. */
 const KAFKA = Object.fromEntries(
   `cleanup.policy=delete compression.gzip.level=-1 compression.lz4.level=9 compression.type=producer
   compression.zstd.level=3 delete.retention.ms=86400000 file.delete.delay.ms=60000
@@ -12,6 +12,7 @@ const KAFKA = Object.fromEntries(
   message.timestamp.after.max.ms=3600000 message.timestamp.before.max.ms=9223372036854775807
   message.timestamp.type=CreateTime min.cleanable.dirty.ratio=0.5 min.compaction.lag.ms=0
   min.insync.replicas=1 preallocate=false remote.log.copy.disable=false remote.log.delete.on.disable=false
+  max.decompressed.message.bytes=2147483639 remote.copy.lag.bytes=-1 remote.copy.lag.ms=0
   remote.storage.enable=false retention.bytes=-1 retention.ms=604800000 segment.bytes=1073741824
   segment.index.bytes=10485760 segment.jitter.ms=0 segment.ms=604800000 unclean.leader.election.enable=false`
     .split(/\s+/)
@@ -26,7 +27,7 @@ async function described(configs) {
 }
 
 test('a topic takes all settings of Kafka, and has the same defaults but one', async () => {
-  expect(Object.keys(KAFKA)).toHaveLength(33);
+  expect(Object.keys(KAFKA)).toHaveLength(36);
   const all = {
     ...KAFKA,
     durability: 'durable',

@@ -189,7 +189,7 @@ export const mirrorChecks: Suite<Prepared>['checks'] = {
       ...[`A.bootstrap.servers = ${kafka}`, `B.bootstrap.servers = ${varve}`],
     ]);
     strictEqual((await copied(client, 'A.orders', 2)).length, 2);
-    const stored = { ...settings, 'min.cleanable.dirty.ratio': '0.0000001' };
+    const stored = { ...settings, 'min.cleanable.dirty.ratio': '1e-7' };
     deepStrictEqual(await ownSettings(client, 'A.orders'), stored);
   },
 

@@ -83,7 +83,16 @@ function essence({ code, output, complaints }: Finished): string {
     const reasons = REASONS.flatMap((reason) => reason.exec(output + complaints)?.[0] ?? []);
     return `${code} ${thrown} ${reasons}`;
   }
-  return output.replace(/TopicId: \S+| synonyms=.*/g, '').replace(OWN_SETTINGS, '');
+  // The order of a topic's settings is that of a hash map, and depends on how many there are.
+  return output
+    .replace(/TopicId: \S+| synonyms=.*/g, '')
+    .replace(OWN_SETTINGS, '')
+    .replace(/(?<=Configs: ).*/g, (list) =>
+      list
+        .split(/,(?=[\w.]+=)/)
+        .sort()
+        .join(),
+    );
 }
 
 export const toolChecks: Suite<Prepared>['checks'] = {

@@ -3,7 +3,8 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 
-const PORTS = { from: 10_000, count: 22_000 };
+/** `fetch` and browsers refuse port 10080. */
+const PORTS = { from: 10_100, count: 22_000 };
 
 function drawPort(): number {
   // Conformance also uses ports up to 600 above a drawn one, so its workers' ranges have gaps.

@@ -43,6 +43,7 @@ const shard: Shard<MetadataImage, MetadataRecord> = {
   replay,
   replayAll,
   encode: encodeMetadataRecord,
+  decode: decodeMetadataRecord,
 };
 
 /**

@@ -1,6 +1,6 @@
 import { assert } from '../model/assert.ts';
 import { ApiError, Errors } from '../model/errors.ts';
-import type { ShardLog } from './shard-log.ts';
+import { checkReadable, type ShardLog } from './shard-log.ts';
 
 /** The pure parts that define a shard. */
 export interface Shard<State, Rec, Encoded = Uint8Array> {
@@ -9,6 +9,8 @@ export interface Shard<State, Rec, Encoded = Uint8Array> {
   /** An optional, faster equivalent of calling `replay` for each record. */
   replayAll?(state: State, records: readonly Rec[], position: number): State;
   encode(record: Rec): Encoded;
+  /** Undefined for a record of an unknown kind. Must not keep a view of the bytes. */
+  decode(record: Encoded): Rec | undefined;
 }
 
 /** The result of a write: records, and the response once they are committed. */
@@ -117,14 +119,17 @@ export class CoordinatorRuntime<State, Rec, Encoded = Uint8Array> {
 
   /**
    * Appends records as one entry, for callers that await the commit through `whenLatest`. Throws,
-   * and changes nothing, if this node no longer leads or the log refuses them.
+   * and changes nothing, if this node no longer leads, the log refuses them, or the next start
+   * could not read them.
    */
   append(records: readonly Rec[]): void {
     if (this.#retiredBy !== null) throw this.#retiredBy;
     if (records.length === 0) return;
     // Replayed first: if that or the append throws, neither has happened.
     const state = this.#replay(this.latest, records, this.#log.nextPosition);
-    const end = this.#log.append(records.map((record) => this.#shard.encode(record)));
+    const encoded = records.map((record) => this.#shard.encode(record));
+    checkReadable(encoded, (record) => this.#shard.decode(record) !== undefined);
+    const end = this.#log.append(encoded);
     this.#versions.push({ position: end, state });
   }
 

@@ -14,8 +14,6 @@ import type { ShardMemory, ShardWeight } from './shard-memory.ts';
 /** A shard whose log is a partition. */
 export interface PartitionedShard<State, Rec> extends Shard<State, Rec, KeyedBytes> {
   readonly initial: State;
-  /** Undefined for a record of an unknown kind. Must not keep a view of the bytes. */
-  decode(record: KeyedBytes): Rec | undefined;
   /** How much more memory a state takes than an earlier one. It costs only what differs. */
   growth(before: State, after: State): ShardWeight;
   /**

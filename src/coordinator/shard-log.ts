@@ -13,3 +13,23 @@ export interface ShardLog<Encoded = Uint8Array> {
    */
   append(records: readonly Encoded[]): number;
 }
+
+/**
+ * Every coordinator reads its records before it stores them. A stored record that its reader
+ * refuses would take the whole shard out of service at the next start or failover.
+ *
+ * @param reads is the reader of the next start. It refuses a record by returning false or throwing
+ * @throws Error, which is unexpected, but no broken invariant: it fails one write, not the node
+ */
+export function checkReadable<Encoded>(
+  records: readonly Encoded[],
+  reads: (record: Encoded) => boolean,
+): void {
+  let cause: unknown = 'its format is unknown';
+  try {
+    if (records.every(reads)) return;
+  } catch (error) {
+    cause = error;
+  }
+  throw new Error(`nothing was stored, as a record could not be read again: ${cause}`, { cause });
+}

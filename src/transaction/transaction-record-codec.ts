@@ -94,8 +94,9 @@ function decodeValue(value: Uint8Array): Transaction {
     PREVIOUS_EPOCH_TAG,
     UNCLEAN_EPOCH_TAG,
   ].map((tag) => tags.get(tag)?.int64());
+  // Releases up to 0.5.0 stored any id that a producer claimed. A negative one names no producer.
   const previous =
-    previousId === undefined || previousEpoch === undefined
+    previousId === undefined || previousId < 0 || previousEpoch === undefined
       ? null
       : { producerId: producerId(previousId), producerEpoch: previousEpoch };
   const nextProducerId = nextId === undefined ? null : producerId(nextId);

@@ -9,9 +9,12 @@ import { Bystander } from '../support/bystander.ts';
 import { KafkaBystander } from '../support/kafka-bystander.ts';
 import { framed } from '../support/kafka-requests.ts';
 import { BrokerProcess, metric, metricsOf, TemporaryFolder } from '../support/processes.ts';
+import { recordingLogger } from '../support/recording-logger.ts';
 import { kafkaCorpus } from './kafka-corpus.ts';
+import { withOddFields } from './kafka-fields.ts';
 import { mutate } from './mutate.ts';
 import { FUZZED_TOPIC } from './recording.ts';
+import { checkRestart } from './restart.ts';
 import type { FuzzPlan } from './run-targets.ts';
 
 const MIB = 1024 * 1024;
@@ -31,6 +34,8 @@ const WRONG_SIZES = 0.02;
  */
 const TAKEN = 0.8;
 const DRAWS = 10;
+/** Of the frames so many are well-formed, with odd values. */
+const ODD_FIELDS = 0.4;
 const ROUND_FRAMES = 20_000;
 /** Memory is looked at so often. */
 const TENTHS = 10;
@@ -74,20 +79,27 @@ export interface KafkaLiveTotals {
  */
 export async function fuzzKafkaLive(plan: FuzzPlan): Promise<KafkaLiveTotals> {
   using folder = new TemporaryFolder();
-  const settings = ['max.partitions.per.topic=4', 'log.tail.cache.bytes=1MiB'];
+  const settings = [
+    ...['max.partitions.per.topic=4', 'offsets.topic.num.partitions=4'],
+    'log.tail.cache.bytes=1MiB',
+  ];
   await using broker = new BrokerProcess(
     `${folder.path}/data`,
     ...[...settings, 'queued.max.request.bytes=32MiB'].flatMap((setting) => ['--set', setting]),
   );
   broker.kafkaAddress = '127.0.0.1:0';
   await broker.start();
-  return await besideBystanders(broker, plan);
+  const totals = await besideBystanders(broker, plan);
+  return { ...totals, violations: [...totals.violations, ...(await checkRestart(broker))] };
 }
 
 async function besideBystanders(broker: BrokerProcess, plan: FuzzPlan): Promise<KafkaLiveTotals> {
-  await using client = await connect({ brokers: [broker.address] });
+  await using client = await connect({ brokers: [broker.address], logger: recordingLogger([]) });
   const admin = client.admin();
   await admin.createTopic({ name: OTHERS_TOPICS[1], partitionCount: 1 });
+  // This fails if the settings keep the coordinators from making their topics.
+  await using producer = client.producer({ transactionalId: FUZZED_TOPIC });
+  await producer.transaction(async () => {});
   const bystander = await Bystander.start(broker.address, OTHERS_TOPICS[0]);
   const kafkaBystander = new KafkaBystander(broker.kafkaAddress, OTHERS_TOPICS[1]);
   const attack = new KafkaAttack(broker.kafkaAddress, new SimulatedRandom(plan.seed));
@@ -134,9 +146,10 @@ async function attackInRounds(attack: KafkaAttack, admin: Admin, frames: number)
       const [end] = await admin.listOffsets([{ ...partition, at: 'latest' }]);
       appended += end!.offset;
     }
+    // The coordinators' topics stay, for the restart.
     await admin.deleteTopics(
-      names.filter((name) => !OTHERS_TOPICS.includes(name)),
-      { purge: true },
+      names.filter((name) => !OTHERS_TOPICS.includes(name) && !name.startsWith('__')),
+      { purge: true, force: true },
     );
   }
   return appended;
@@ -201,6 +214,7 @@ class KafkaAttack {
   #frame(): Uint8Array {
     const random = this.#random;
     const corpus = random.pick(this.#corpus);
+    if (random.chance(ODD_FIELDS)) return withOddFields(random, random.pick(corpus));
     let frame = mutate(random, corpus);
     if (!random.chance(TAKEN)) return frame;
     for (let draws = 1; draws < DRAWS && !isTaken(frame); draws++) frame = mutate(random, corpus);

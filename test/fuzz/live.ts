@@ -16,6 +16,7 @@ import {
 import { FUZZED_EVENTS, FUZZED_QUEUE, messageTargets } from './message-targets.ts';
 import { mutate } from './mutate.ts';
 import { FUZZED_TOPIC, recordSession } from './recording.ts';
+import { checkRestart } from './restart.ts';
 import type { FuzzPlan } from './run-targets.ts';
 import { scheduleTargets } from './schedule-targets.ts';
 
@@ -58,7 +59,8 @@ export async function fuzzLive({ seed, inputs }: FuzzPlan): Promise<LiveTotals> 
   );
   try {
     await broker.start();
-    return await besideBystander(broker, { seed, inputs });
+    const totals = await besideBystander(broker, { seed, inputs });
+    return { ...totals, violations: [...totals.violations, ...(await checkRestart(broker))] };
   } finally {
     await broker.kill();
     folder[Symbol.dispose]();

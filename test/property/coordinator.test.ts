@@ -42,6 +42,7 @@ test('the committed state is the fold of the committed entries, and no answer is
         {
           replay: (state, record) => [...state, record],
           encode: (record) => new TextEncoder().encode(record),
+          decode: (bytes) => new TextDecoder().decode(bytes),
         },
         { position: 0, state: [] },
         () => new ApiError(Errors.NOT_CONTROLLER),

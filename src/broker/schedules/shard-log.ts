@@ -1,5 +1,6 @@
 import { Compression } from '../../codec/compression.ts';
 import { visitRecords } from '../../coordinator/partition-log.ts';
+import { checkReadable } from '../../coordinator/shard-log.ts';
 import { nextTurn } from '../../env/abortable.ts';
 import { SerialQueue } from '../../env/concurrency.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
@@ -10,7 +11,7 @@ import type { BatchView } from '../../records/batch-view.ts';
 import type { BatchProducer } from '../../records/seal-batch.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import type { Partition } from '../../replication/partition.ts';
-import type { StoredRecord } from '../../schedule/stored-records.ts';
+import { isReadable, type StoredRecord } from '../../schedule/stored-records.ts';
 import type { Window } from '../../schedule/window.ts';
 
 /** A few milliseconds of work. */
@@ -62,6 +63,7 @@ export class ScheduleLog {
   /** Appends one batch, and gives it to the window, if there is one yet. */
   append(records: readonly StoredRecord[], window: Window | null, producer?: BatchProducer): void {
     this.#signal.throwIfAborted();
+    checkReadable(records, ({ key, value }) => value === null || isReadable(key, value));
     const builder = new BatchBuilder({
       compression: Compression.none,
       ...(producer && { producer }),

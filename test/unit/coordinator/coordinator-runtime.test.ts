@@ -37,6 +37,11 @@ const texts: Shard<string, string> = {
     return `${state}${record}@${position} `;
   },
   encode: (record) => new TextEncoder().encode(record),
+  decode(bytes) {
+    const record = new TextDecoder().decode(bytes);
+    if (record === 'malformed') throw new Error('decode fails');
+    return record === 'unknown' ? undefined : record;
+  },
 };
 
 function started(maxWaiting = 10) {
@@ -256,3 +261,16 @@ test('a runtime goes on from where another one ended', async () => {
   expect(await response).toBe('a@0 b@0 ');
   expect(next.committed).toBe('a@0 b@0 c@1 ');
 });
+
+test.each(['malformed', 'unknown'])(
+  'a write with a record that the next start would find %s fails alone, and stores nothing',
+  async (record) => {
+    const { runtime, write, log } = started();
+    const odd = write('odd', 'a', record).catch((error: Error) => error.message);
+    void write('next', 'b');
+    expect(log.entries).toEqual([['b']]);
+    await log.commit(1);
+    expect(await odd).toMatch(/^nothing was stored, as a record could not be read again/);
+    expect(runtime.committed).toBe('b@0 ');
+  },
+);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { ApiError } from '../../../src/model/errors.ts';
-import { producerId, topicId } from '../../../src/model/ids.ts';
+import { type ProducerId, producerId, topicId } from '../../../src/model/ids.ts';
 import {
   decodeTransactionRecord,
   encodeTransactionRecord,
@@ -174,4 +174,13 @@ test('records keep every field', () => {
 
 test('a transaction that was stored without an unclean epoch is outdated by any such election', () => {
   expect([0, 1].map((uncleanEpoch) => isOutdated({}, uncleanEpoch))).toEqual([false, true]);
+});
+
+test('a transaction that was stored with a negative previous producer id opens without one', () => {
+  const previous = { producerId: -2 as ProducerId, producerEpoch: 0 };
+  const stored = encodeTransactionRecord({
+    transactionalId: 'a',
+    transaction: { ...fresh, previous },
+  });
+  expect(decodeTransactionRecord(stored)?.transaction).toEqual({ ...fresh, previous: null });
 });

@@ -384,3 +384,15 @@ test('a transaction is complete only when its markers are safe', async () => {
   for (const { settle } of waits) settle(null);
   expect(await run(next)).toBe('NONE');
 });
+
+test.each([
+  [-2, 0],
+  [3, -2],
+])('a producer that claims id %d with epoch %d is refused', async (producerId, producerEpoch) => {
+  await t.producer();
+  const init = t.api.initTransactions('odd', { producerId, producerEpoch }, 60_000);
+  await expect(run(init)).rejects.toMatchObject({
+    error: { name: 'INVALID_REQUEST' },
+    message: expect.stringContaining('neither can be negative'),
+  });
+});

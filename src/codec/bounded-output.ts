@@ -9,6 +9,24 @@ export class DecompressedTooLargeError extends CorruptError {
   }
 }
 
+/**
+ * Output beyond this size goes into one buffer of the largest size allowed, whose pages take memory
+ * only once they are written. Growing or joining buffers would need the content twice.
+ */
+export const LARGE_OUTPUT_BYTES: number = 16 * 1024 * 1024;
+
+/** A reader may allow any size. */
+const MOST_RESERVED_BYTES = 128 * 1024 * 1024;
+
+/** Told before such a buffer is made, so that a process can first free the dead ones. */
+export const largeOutputs: Set<() => void> = new Set();
+
+/** The size of the buffer for a large output, which the caller makes next. */
+export function reserveLargeOutput(maxBytes: number): number {
+  for (const listener of largeOutputs) listener();
+  return Math.min(maxBytes, MOST_RESERVED_BYTES);
+}
+
 /** Up to this size a loop over words is faster than a call that copies them. */
 const LOOP_BYTES = 128;
 /** A loop copies whole words. The extra bytes lie beyond the length, and are overwritten later. */
@@ -17,7 +35,7 @@ const WORD_BYTES = 8;
 const USUAL_RATIO = 6;
 
 /**
- * The output of an LZ77 decoder. It allocates at most twice the bytes that were really decoded, and
+ * The output of an LZ77 decoder. It uses at most twice the bytes that were really decoded, and
  * never more than `maxBytes`. Sizes that the input only claims allocate nothing.
  */
 export class BoundedOutput {
@@ -80,9 +98,9 @@ export class BoundedOutput {
 
   #grow(needed: number): void {
     if (needed > this.#maxBytes) throw new DecompressedTooLargeError(this.#maxBytes);
-    const bytes = new Uint8Array(
-      Math.min(Math.max(needed, this.#bytes.length * 2), this.#maxBytes),
-    );
+    const doubled = Math.max(needed, this.#bytes.length * 2);
+    const reserved = doubled > LARGE_OUTPUT_BYTES ? reserveLargeOutput(this.#maxBytes) : 0;
+    const bytes = new Uint8Array(Math.min(Math.max(doubled, reserved), this.#maxBytes));
     bytes.set(this.#bytes.subarray(0, this.#length));
     this.#bytes = bytes;
     this.#view = new DataView(bytes.buffer);

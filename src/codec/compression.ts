@@ -1,6 +1,10 @@
 import { createRequire } from 'node:module';
 import zlib from 'node:zlib';
-import { DecompressedTooLargeError } from './bounded-output.ts';
+import {
+  DecompressedTooLargeError,
+  LARGE_OUTPUT_BYTES,
+  reserveLargeOutput,
+} from './bounded-output.ts';
 import { decodeLz4Frame } from './lz4-frame.ts';
 import { CorruptError } from './reader.ts';
 import { decodeSnappy, encodeXerialSnappy } from './snappy.ts';
@@ -93,13 +97,34 @@ const chunkSizeFor = (bytes: Uint8Array): number =>
   Math.min(Math.max(bytes.length * 4, 16 * 1024), 1024 * 1024);
 
 function inflate(decode: ZlibDecoder, bytes: Uint8Array, maxBytes: number): Uint8Array {
+  try {
+    return inflateInChunks(
+      decode,
+      bytes,
+      Math.min(maxBytes, LARGE_OUTPUT_BYTES),
+      chunkSizeFor(bytes),
+    );
+  } catch (error) {
+    if (maxBytes <= LARGE_OUTPUT_BYTES || !(error instanceof DecompressedTooLargeError))
+      throw error;
+    // With one byte to spare, zlib needs no second chunk to find the end.
+    return inflateInChunks(decode, bytes, maxBytes, reserveLargeOutput(maxBytes) + 1);
+  }
+}
+
+function inflateInChunks(
+  decode: ZlibDecoder,
+  bytes: Uint8Array,
+  maxBytes: number,
+  chunkSize: number,
+): Uint8Array {
   let content: Uint8Array;
   try {
     // zlib accepts no limit of 0. High zstd levels claim a window of up to 128 MiB for any content.
     // The output memory is reserved, but only used as far as there is content.
     content = decode(bytes, {
       maxOutputLength: Math.max(maxBytes, 1),
-      chunkSize: chunkSizeFor(bytes),
+      chunkSize,
     });
   } catch (cause) {
     const code = (cause as NodeJS.ErrnoException).code ?? '';

@@ -18,6 +18,8 @@ export interface Permit {
   tryTake(bytes: number): boolean;
   /** Resolves when it may. Rejects when the caller hangs up, or `signal` aborts. */
   take(bytes: number, signal?: AbortSignal): Promise<void>;
+  /** The records that it was taken for have turned out to have this size. */
+  grow(bytes: number): void;
   isTaken(): boolean;
   /** The response is made, and has this size. */
   leave(bytes: number): void;
@@ -66,6 +68,10 @@ export class LargeResponses {
         const signal = other ? AbortSignal.any([caller.signal, other]) : caller.signal;
         signal.throwIfAborted();
         if (!this.#tryTake(holder, bytes)) await this.#wait(holder, bytes, signal);
+      },
+      grow: (bytes) => {
+        if (holder.hasPermit && bytes > (this.#pool.bytesOf(holder) ?? 0))
+          this.#count(holder, bytes, PERMIT_MS);
       },
       isTaken: () => holder.hasPermit,
       leave: (bytes) => {

@@ -1,7 +1,7 @@
 import type { ConsumerRecord } from '../client/api/records.ts';
 import { type BatchSource, RecordPuller } from '../client/consumer/consumer-pullers.ts';
 import type { Fetcher } from '../client/consumer/fetcher.ts';
-import type { FetchedBatch } from '../client/consumer/lane.ts';
+import { decompressedBytesOf, type FetchedBatch } from '../client/consumer/lane.ts';
 import type { Failure } from '../client/consumer/pull-iterator.ts';
 import { RecordDecoder } from '../client/consumer/record-decoder.ts';
 import type { Timers } from '../env/ports.ts';
@@ -39,6 +39,8 @@ export class RecordCache {
   #next: FetchedBatch | undefined;
   /** The memory that the last response and the rest of its batch keep. */
   #responseBytes = 0;
+  /** The batch that is being read, after those that have ended within the last response. */
+  #opened: FetchedBatch[] = [];
 
   /** Call `attach` before any other use. */
   constructor(timers: Timers, onRecords: () => void, first: FirstFetch) {
@@ -82,6 +84,7 @@ export class RecordCache {
     this.queue.suspend(readers);
     this.#puller = undefined;
     this.#next = undefined;
+    this.#opened = [];
     this.#responseBytes = 0;
   }
 
@@ -102,11 +105,13 @@ export class RecordCache {
       this.#next = next;
       return undefined;
     }
+    this.#opened.push(next);
     return next;
   }
 
   #pull(limit: number): Record[] {
     this.#puller ??= this.#begin();
+    this.#opened = this.#opened.slice(-1);
     const records: Record[] = [];
     let bytes = 0;
     try {
@@ -123,12 +128,16 @@ export class RecordCache {
     }
     const last = records.at(-1);
     if (last === undefined && this.#failure !== undefined) throw this.#failure.error;
-    this.#responseBytes = bytes + ((last?.value ?? last?.key)?.buffer.byteLength ?? 0);
+    if (last === undefined) this.#opened = [];
+    const unpackedBytes = this.#opened.reduce((sum, each) => sum + decompressedBytesOf(each), 0);
+    const viewedBytes = (last?.value ?? last?.key)?.buffer.byteLength ?? 0;
+    this.#responseBytes = bytes + (unpackedBytes || viewedBytes);
+    this.#permit!.grow(unpackedBytes);
     return records;
   }
 }
 
-/** Nothing tells how large a compressed batch will be. */
+/** Nothing tells how large a compressed batch will be, so its permit grows afterwards. */
 const responseBytesOf = ({ batch }: FetchedBatch): number =>
   batch.compression === 0 ? batch.sizeInBytes : RESPONSE_BYTES;
 

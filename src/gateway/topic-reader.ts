@@ -117,6 +117,7 @@ export class TopicReader implements Session {
     this.#polls = new LongPolls(env.timers, () => this.#records.changed());
     this.#cleanups = [
       onEnd,
+      () => this.#records.drop(),
       () => this.#records.queue.stopWaiting(),
       () => fetcher.close(),
       client.retain(),

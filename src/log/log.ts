@@ -130,6 +130,11 @@ export class Log {
     return this.#state.config;
   }
 
+  /** The node's limit for the records of a produced batch. */
+  get decompressedMaxBytes(): number {
+    return this.#shared.config.decompressedMaxBytes;
+  }
+
   /**
    * The offsets from here to the log's start were deleted on purpose, or held only markers. Before
    * it, retention has deleted records, or the cause is unknown.

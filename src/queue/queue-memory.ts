@@ -134,7 +134,7 @@ export class QueueMemory {
     return readsFreely(this.budget.heap) && readsFreely(this.budget.offHeap);
   }
 
-  /** How much of a decompressed batch a partition may keep. The rest is decompressed again later. */
+  /** How much of a decompressed batch a partition may keep. The rest waits compressed. */
   get batchBytes(): number {
     const { offHeap } = this.budget;
     const room = SHARES.readAhead * offHeap.limitBytes - offHeap.heldBytes(StateKind.readAhead);

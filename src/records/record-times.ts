@@ -10,7 +10,7 @@ export interface RecordTimes {
   readonly latestMs: number;
 }
 
-/** The most bytes to which a batch may decompress. Brokers take, and readers read, that much. */
+/** The most bytes to which a batch may decompress. Readers read that much; a broker may take less. */
 export const MAX_DECOMPRESSED_BYTES: number = 128 * 1024 * 1024;
 
 /**
@@ -18,8 +18,11 @@ export const MAX_DECOMPRESSED_BYTES: number = 128 * 1024 * 1024;
  * claims. It reads every record, so a batch that passes can be read by consumers too. Throws
  * `CorruptError`, and `DecompressedTooLargeError` for too much content.
  */
-export function readRecordTimes(batch: BatchView): RecordTimes {
-  const records = recordsOf(batch, MAX_DECOMPRESSED_BYTES);
+export function readRecordTimes(
+  batch: BatchView,
+  maxBytes: number = MAX_DECOMPRESSED_BYTES,
+): RecordTimes {
+  const records = recordsOf(batch, maxBytes);
   return walkPlain(batch, records) ?? walkAny(new RecordCursor(batch, { records }));
 }
 

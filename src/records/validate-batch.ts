@@ -1,3 +1,4 @@
+import { DecompressedTooLargeError } from '../codec/bounded-output.ts';
 import { isCompression } from '../codec/compression.ts';
 import { CorruptError } from '../codec/reader.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
@@ -9,6 +10,8 @@ import { type RecordTimes, readRecordTimes } from './record-times.ts';
 export interface ClientBatchLimits {
   /** The largest size of a whole batch (`max.message.bytes`). */
   readonly maxBatchBytes: number;
+  /** The largest size of its records after decompression, if that is less than readers read. */
+  readonly maxDecompressedBytes?: number | undefined;
   /**
    * The earliest and latest time that a producer may give: now minus
    * `message.timestamp.before.max.ms`, and now plus `message.timestamp.after.max.ms`. Infinite if
@@ -127,8 +130,12 @@ function checkRecords(batch: BatchView, limits: ClientBatchLimits): Refusal | nu
   }
   let times: RecordTimes;
   try {
-    times = readRecordTimes(batch);
+    times = readRecordTimes(batch, limits.maxDecompressedBytes);
   } catch (error) {
+    if (error instanceof DecompressedTooLargeError) {
+      const detail = `${error.message} (log.decompressed.max.bytes); send smaller batches`;
+      return refuse(Errors.MESSAGE_TOO_LARGE, detail);
+    }
     if (!(error instanceof CorruptError)) throw error;
     // The checksum is right, so the client meant these bytes, and a retry would fail too.
     return refuse(Errors.INVALID_RECORD, `the records cannot be read: ${error.message}`);

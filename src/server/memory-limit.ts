@@ -29,6 +29,7 @@ const ON_WRITE_PATH = [brokerSettings.requestMemoryBytes, logSettings.unwrittenM
 const BUFFERS: readonly Setting<number>[] = [
   ...ON_WRITE_PATH,
   gatewaySettings.memoryBytes,
+  logSettings.decompressedMaxBytes,
   logSettings.cleanerDedupeBufferBytes,
   tierSettings.cacheBytes,
   logSettings.journalBytes,
@@ -61,7 +62,11 @@ export function fitMemory(given: GivenSettings, limitBytes: number, logger: Logg
       given.has(maxRequestBytes.key) ? sizeOf(maxRequestBytes) : 0,
     );
     for (const buffer of BUFFERS) {
-      const least = ON_WRITE_PATH.includes(buffer) ? 2 * largest : 0;
+      const least = ON_WRITE_PATH.includes(buffer)
+        ? 2 * largest
+        : buffer === logSettings.decompressedMaxBytes
+          ? 16 * MIB
+          : 0;
       lower(buffer, Math.max(least, Math.floor((share * buffer.default) / MIB) * MIB));
     }
     const { fetchSessionPartitionsMax } = brokerSettings;

@@ -285,8 +285,9 @@ export class Produce {
     const { options, deadlineMs } = pending.request;
     if (options.isRehearsal) {
       const batches = splitBatches(records);
+      const nowMs = this.#deps.clock.wallMs();
       const refusal =
-        checkLedBatches(batches, log.config, origin, this.#deps.clock.wallMs()) ??
+        checkLedBatches(batches, log.config, origin, nowMs, log.decompressedMaxBytes) ??
         checkWriter(batches, log.config, origin);
       this.#refuse(pending, refusal ?? REHEARSED);
       return;

@@ -153,6 +153,8 @@ export class JobRecords {
       if (foundBytes >= MAX_FOUND_BYTES) break;
       if (walk === undefined || job.offset >= walk.nextOffset) {
         if (scannedBytes >= MAX_SCANNED_BYTES) break;
+        // Its last batch may be large, and other reads run meanwhile.
+        walk = undefined;
         walk = await this.#walkCommitted(job.offset);
         scannedBytes += walk.bytes;
       }

@@ -1,3 +1,4 @@
+import { Compression, compress, decompress } from '../../codec/compression.ts';
 import { CorruptError } from '../../codec/reader.ts';
 import { type ScannedLog, type ScanOptions, scanLog } from '../../log/read/scan.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
@@ -8,6 +9,16 @@ import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 
+/** The size of the parts in which the rest of a large batch waits, before their compression. */
+const SLICE_BYTES = 256 * 1024;
+
+/** Records in a row of one batch, compressed by themselves. */
+interface Slice {
+  readonly batch: BatchView;
+  readonly packed: Uint8Array;
+  readonly count: number;
+}
+
 /** The records of one read, in order. A record is decoded only when it is asked for. */
 export class RecordWalk {
   /** Where the next read begins. */
@@ -16,6 +27,8 @@ export class RecordWalk {
   readonly #batches: readonly Uint8Array[];
   readonly #unread: Iterator<BatchView, undefined>;
   #cursor: RecordCursor | undefined;
+  /** The rest of the current batch, the next slice last. */
+  #slices: Slice[] = [];
   #isCompressed = false;
   #isAtRecord = false;
 
@@ -28,7 +41,8 @@ export class RecordWalk {
 
   /** The memory that it takes: the read, and the records of the current batch once decompressed. */
   get heldBytes(): number {
-    return this.bytes + (this.#isCompressed ? (this.#cursor?.keptBytes ?? 0) : 0);
+    const openBytes = this.#isCompressed ? (this.#cursor?.keptBytes ?? 0) : 0;
+    return this.#slices.reduce((sum, { packed }) => sum + packed.length, this.bytes + openBytes);
   }
 
   /** Goes through the records from an offset on, and leaves this walk where it is. */
@@ -51,8 +65,8 @@ export class RecordWalk {
   /**
    * Moves to the first record from an offset on. Undefined if there is none.
    *
-   * @param room for a walk that is kept: how many decompressed bytes it may hold. It ends within a
-   * larger batch, and lowers `nextOffset`.
+   * @param room for a walk that is kept: how many decompressed bytes it may hold. It may end within
+   * a larger batch, and then lowers `nextOffset`.
    * @throws ApiError CORRUPT_MESSAGE
    */
   seek(from: number, room?: { readonly batchBytes: number }): RecordCursor | undefined {
@@ -60,7 +74,8 @@ export class RecordWalk {
       while (!this.#isAtRecord || this.#cursor!.offset < from) {
         this.#isAtRecord = this.#cursor?.advance() ?? false;
         if (this.#isAtRecord) continue;
-        this.#cursor = undefined;
+        this.#cursor = cursorOf(this.#slices.pop());
+        if (this.#cursor !== undefined) continue;
         const batch = this.#unread.next().value;
         if (batch === undefined) return undefined;
         this.#isCompressed = batch.compression !== 0;
@@ -77,23 +92,43 @@ export class RecordWalk {
     }
   }
 
-  /** Keeps the records from an offset on, up to the one that reaches `maxBytes`. */
+  /**
+   * Keeps the records from an offset on, up to the one that reaches `maxBytes`. The rest is
+   * compressed again in slices, or the whole batch would be decompressed for each of them.
+   */
   #openWithin(batch: BatchView, from: number, maxBytes: number): RecordCursor {
     const records = recordsOf(batch, MAX_DECOMPRESSED_BYTES);
     const all = new RecordCursor(batch, { records });
     if (records.length <= maxBytes) return all;
-    let [start, count] = [0, 0];
-    while (all.position - start < maxBytes && all.advance()) {
-      if (all.offset < from) start = all.position;
-      else count++;
+    const take = (bytes: number): { readonly part: Uint8Array; readonly count: number } => {
+      let [start, count] = [all.position, 0];
+      while (all.position - start < bytes && all.advance()) {
+        if (all.offset < from) start = all.position;
+        else count++;
+      }
+      return { part: records.subarray(start, all.position), count };
+    };
+    const first = take(maxBytes);
+    // Slices lose the repetitions that lie far apart, so they may need far more than their batch.
+    for (let room = Math.max(SLICE_BYTES, 2 * batch.sizeInBytes); room > 0 && !all.isAtEnd;) {
+      const { part, count } = take(Math.min(maxBytes, SLICE_BYTES));
+      const packed = new Uint8Array(compress(Compression.zstd, part));
+      this.#slices.push({ batch, packed, count });
+      room -= packed.length;
     }
+    this.#slices.reverse();
     if (!all.isAtEnd) {
       this.nextOffset = all.offset + 1;
       this.#unread.return?.();
     }
-    const kept = new Uint8Array(records.subarray(start, all.position));
-    return new RecordCursor(batch, { records: kept, count });
+    return new RecordCursor(batch, { records: new Uint8Array(first.part), count: first.count });
   }
+}
+
+function cursorOf(slice: Slice | undefined): RecordCursor | undefined {
+  if (slice === undefined) return undefined;
+  const records = decompress(Compression.zstd, slice.packed, MAX_DECOMPRESSED_BYTES);
+  return new RecordCursor(slice.batch, { records, count: slice.count });
 }
 
 function* withRecords(batches: readonly Uint8Array[]): Generator<BatchView, undefined> {

@@ -1,5 +1,6 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { largeOutputs } from '../../codec/bounded-output.ts';
 import type { Timers } from '../../env/ports.ts';
 
 const MIB = 1024 ** 2;
@@ -38,14 +39,21 @@ export function garbagePolicy(): (bufferBytes: number) => Collection | undefined
  */
 export function guardAgainstGarbage(timers: Timers, limitBytes: number): void {
   const collectionFor = garbagePolicy();
-  let collect: ((options: { type: Collection }) => void) | undefined;
+  let gc: ((options: { type: Collection }) => void) | undefined;
+  const collect = (type: Collection | undefined): void => {
+    if (type === undefined) return;
+    gc ??= exposedGc();
+    gc({ type });
+  };
+  const room = (): number => limitBytes - GARBAGE_BYTES - process.memoryUsage.rss();
+  // A few of them fill the memory before the next look.
+  largeOutputs.add(() => {
+    // Buffers are freed in the background, which the second collection waits for.
+    if (room() < GARBAGE_BYTES) for (const type of ['major', 'minor'] as const) collect(type);
+  });
   const look = (): void => {
-    const roomBytes = limitBytes - GARBAGE_BYTES - process.memoryUsage.rss();
-    const type = roomBytes < 0 ? collectionFor(getHeapStatistics().external_memory) : undefined;
-    if (type !== undefined) {
-      collect ??= exposedGc();
-      collect({ type });
-    }
+    const roomBytes = room();
+    if (roomBytes < 0) collect(collectionFor(getHeapStatistics().external_memory));
     const waitMs = Math.min(WAIT_MS.most, Math.max(WAIT_MS.least, roomBytes / BYTES_PER_MS));
     timers.after(Math.ceil(waitMs), look).unref();
   };

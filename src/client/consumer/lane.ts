@@ -196,7 +196,7 @@ export interface LaneOrder {
 }
 
 export const decompressedBytesOf = (fetched: FetchedBatch | undefined): number =>
-  fetched === undefined || fetched.batch.compression === 0 ? 0 : fetched.cursor!.keptBytes;
+  fetched === undefined || fetched.batch.compression === 0 ? 0 : (fetched.cursor?.keptBytes ?? 0);
 
 /** Throws `CorruptError` if the bytes are not whole batches. */
 function lastBatchOf(bytes: Uint8Array): BatchView {

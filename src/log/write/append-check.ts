@@ -24,12 +24,14 @@ export function checkLedBatches(
   config: TopicLogConfig,
   origin: LedOrigin,
   nowMs: number,
+  maxDecompressedBytes?: number,
 ): Refusal | null {
   const isAppendTime = getsAppendTime(config, origin);
   // The original of a copied append may be older than the present limits.
   const isCopy = origin === 'copy';
   const limits = {
     maxBatchBytes: isCopy ? Infinity : config.maxMessageBytes,
+    maxDecompressedBytes: isCopy ? undefined : maxDecompressedBytes,
     earliestTimestampMs:
       isAppendTime || isCopy ? -Infinity : nowMs - config.messageTimestampBeforeMaxMs,
     latestTimestampMs: isAppendTime ? Infinity : nowMs + config.messageTimestampAfterMaxMs,

@@ -112,7 +112,8 @@ export class LogAppender {
     const { batches, config } = appending;
     const state = this.#state;
     const nowMs = this.#shared.clock.wallMs();
-    const refusal = checkLedBatches(batches, config, origin, nowMs);
+    const { decompressedMaxBytes } = this.#shared.config;
+    const refusal = checkLedBatches(batches, config, origin, nowMs, decompressedMaxBytes);
     if (refusal !== null) return { ok: false, ...refusal };
     if (epoch < state.epochs.latestEpoch) {
       const detail = `leader epoch ${epoch} is older than ${state.epochs.latestEpoch}, which the log has`;

@@ -1,6 +1,6 @@
 import { gzipSync, constants as zlib, zstdCompressSync } from 'node:zlib';
-import { describe, expect, test } from 'vitest';
-import { DecompressedTooLargeError } from '../../../src/codec/bounded-output.ts';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { DecompressedTooLargeError, largeOutputs } from '../../../src/codec/bounded-output.ts';
 import {
   Compression,
   compress,
@@ -28,6 +28,17 @@ describe('compression', () => {
       false,
       false,
     ]);
+  });
+
+  test.each(ALL.slice(1))('codec %i announces a large output, and no other', (type) => {
+    const listener = vi.fn();
+    largeOutputs.add(listener);
+    onTestFinished(() => void largeOutputs.delete(listener));
+    for (const content of [text, Buffer.alloc(17 * 2 ** 20, text)]) {
+      expect(listener).not.toHaveBeenCalled();
+      expect(Buffer.compare(decompress(type, compress(type, content), 2 ** 27), content)).toBe(0);
+    }
+    expect(listener).toHaveBeenCalledOnce();
   });
 
   test.each(ALL)('codec %i gives back what it took, also nothing and after much', (type) => {
@@ -61,12 +72,11 @@ describe('compression', () => {
   });
 
   test('a limit that makes no sense is not blamed on the block', () => {
-    expect(() =>
-      decompress(Compression.gzip, gzipSync(text), Number.POSITIVE_INFINITY),
-    ).not.toThrow(CorruptError);
-    expect(() => decompress(Compression.gzip, gzipSync(text), Number.POSITIVE_INFINITY)).toThrow(
-      RangeError,
+    const large = gzipSync(Buffer.alloc(17 * 2 ** 20));
+    expect(() => decompress(Compression.gzip, large, Number.POSITIVE_INFINITY)).not.toThrow(
+      CorruptError,
     );
+    expect(() => decompress(Compression.gzip, large, Number.POSITIVE_INFINITY)).toThrow(RangeError);
   });
 
   test('zstd windows of the highest level are read', () => {

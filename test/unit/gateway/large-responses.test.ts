@@ -40,6 +40,16 @@ test('a program gets half of the turns, and topics and programs alternate', asyn
   expect(await news()).toBe('a,e,c,d');
 });
 
+test('a permit that has grown holds up the others', async () => {
+  const { ask, news } = permits();
+  const large = ask('a');
+  large.grow(100 * MIB);
+  ask('b');
+  expect(await news()).toBe('a');
+  large.end();
+  expect(await news()).toBe('b');
+});
+
 test('a turn ends when its time is up, and the only answer of a program has longer', async () => {
   const { ask, news } = permits();
   for (const permit of [...'aabc'].map((program) => ask(program))) permit.leave(MIB);
@@ -175,4 +185,17 @@ test('a reader that waits again no longer counts for its last answer', async () 
   expect((await ask('consume', { group: 'other' })).records).toHaveLength(1);
   await run(Promise.all(polls));
   expect(await isKept()).toBe(true);
+});
+
+test('a permit counts for what its batch has decompressed to', async () => {
+  const { ask, root, run } = await gatewayWorld(1, { nodes: 1 });
+  const producer = root.producer({ compression: 'zstd', batchBytes: 8 * MIB, value: 'string' });
+  await run(producer.sendBatch(numbers(50).map(() => ({ topic: 't', value: 'a'.repeat(1e5) }))));
+  const grow = vi.fn();
+  const { permitOf } = LargeResponses.prototype;
+  using _ = vi.spyOn(LargeResponses.prototype, 'permitOf').mockImplementation(function (...call) {
+    return { ...permitOf.apply(this, call), grow };
+  });
+  await ask('read', { limit: 1 });
+  expect(Math.max(...grow.mock.calls.flat())).toBeGreaterThan(5e6);
 });

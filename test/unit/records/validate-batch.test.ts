@@ -208,7 +208,7 @@ describe('what a broker refuses', () => {
       ...LIMITS,
       maxBatchBytes: 2 ** 20,
     });
-    expect(refused?.error.name).toBe('INVALID_RECORD');
+    expect(refused?.error.name).toBe('MESSAGE_TOO_LARGE');
     expect(refused?.detail).toContain('decompresses to more than the 134217728 bytes allowed');
   });
 

@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest';
+import { Compression } from '../../../../src/codec/compression.ts';
 import type { LogRead } from '../../../../src/log/read/read-types.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { offset, producerId } from '../../../../src/model/ids.ts';
+import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
 import { BatchView } from '../../../../src/records/batch-view.ts';
 import { makeBatch } from '../../log/log-world.ts';
 import { BrokerWorld, item, told } from '../broker-world.ts';
@@ -28,6 +30,18 @@ test('every item is answered, in order, also when some are refused', async () =>
     '3 NONE',
     '-1 CORRUPT_MESSAGE',
   ]);
+});
+
+test('a batch is refused if it decompresses to more than the node allows', async () => {
+  const world = await withTopic({ 'log.decompressed.max.bytes': '16MiB' });
+  const items = [15, 17].map((mib) => {
+    const builder = new BatchBuilder({ compression: Compression.zstd });
+    builder.append({ key: null, value: new Uint8Array(mib * 2 ** 20), timestampMs: 1 });
+    return item('t', 0, builder.build());
+  });
+  const results = await world.produce(items);
+  expect(told(results)).toEqual(['0 NONE', '-1 MESSAGE_TOO_LARGE']);
+  expect(results[1]!.detail).toContain('log.decompressed.max.bytes');
 });
 
 test('a request for nothing is answered with nothing', async () => {

@@ -10,6 +10,7 @@ const kindsOfSoundNodes = {
   'replicas-together': 'warning',
   'voters-together': 'warning',
   'voters-too-few': 'warning',
+  'minimum-too-high': 'warning',
   'voter-list-outdated': 'warning',
   'broker-empty': 'warning',
   'files-set-aside': 'warning',
@@ -18,6 +19,7 @@ const kindsOfSoundNodes = {
   'access-mode-missing': 'error',
   'backup-expiring': 'warning',
   'replicas-not-checked': 'error',
+  'repair-not-checked': 'warning',
   'not-checked': 'warning',
 } as const;
 
@@ -33,6 +35,7 @@ const kindsOfFaults = {
   'handshake-failed': 'error',
   'replica-stopped': 'error',
   'under-replicated': 'error',
+  'no-voter-to-spare': 'error',
   'broker-down': 'warning',
   'broker-silent': 'warning',
   'broker-degraded': 'warning',
@@ -63,9 +66,32 @@ export const problemKinds: typeof kindsOfFaults & typeof kindsOfSoundNodes = {
 };
 export type ProblemKind = keyof typeof problemKinds;
 
-export interface Advice {
+const actionTexts = {
+  start: (nodes: string) => `start ${nodes}`,
+  'mend-tls': (nodes: string) => `mend the TLS handshakes of ${nodes}`,
+  mount: (nodes: string) => `restart ${nodes} with the data directory that the cluster knows`,
+};
+
+/**
+ * What brings nodes back. It stays data until the verdict, because whoever misses a node may not
+ * know that it runs, and what keeps it out.
+ */
+export interface Action {
+  readonly kind: keyof typeof actionTexts;
+  readonly nodeIds: readonly number[];
+  /** What to do if the nodes cannot return. */
+  readonly otherwise?: string | undefined;
+}
+
+export const start = (nodeIds: readonly number[], otherwise?: string): Action => ({
+  kind: 'start',
+  nodeIds,
+  otherwise,
+});
+
+export interface Advice<Step = string | Action> {
   readonly cause: string;
-  readonly nextStep: string;
+  readonly nextStep: Step;
 }
 
 interface Subjects {
@@ -73,10 +99,12 @@ interface Subjects {
   readonly partitions: readonly string[];
 }
 
-export interface Problem extends Advice, Subjects {
+export interface Problem extends Advice<string>, Subjects {
   /** A newer node may report a kind that this program does not know. */
   readonly kind: string;
   readonly severity: Severity;
+  /** The data from which `nextStep` was made. Only brokers' reports have it. */
+  readonly action?: Action | undefined;
 }
 
 const LISTED_PARTITIONS_MAX = 100;
@@ -88,10 +116,17 @@ export const problem = (
   kind,
   severity: problemKinds[kind],
   cause,
-  nextStep,
+  nextStep: stepText(nextStep),
+  ...(typeof nextStep !== 'string' && { action: nextStep }),
   nodeIds,
   partitions: partitions.slice(0, LISTED_PARTITIONS_MAX),
 });
+
+export function stepText(step: string | Action): string {
+  if (typeof step === 'string') return step;
+  const text = actionTexts[step.kind](nodesText(step.nodeIds));
+  return step.otherwise ? `${text}; ${step.otherwise}` : text;
+}
 
 /** The nodes that may not catch up by themselves. */
 export const sickIdsOf = ({ kind, nodeIds }: Problem): readonly number[] =>
@@ -99,7 +134,8 @@ export const sickIdsOf = ({ kind, nodeIds }: Problem): readonly number[] =>
 
 export const isWarning = ({ severity }: Problem): boolean => severity === 'warning';
 
-export const adviceText = ({ cause, nextStep }: Advice): string => `${cause}; ${nextStep}`;
+export const adviceText = ({ cause, nextStep }: Advice): string =>
+  `${cause}; ${stepText(nextStep)}`;
 
 /** `node 2`, `nodes 2, 3` */
 export const nodesText = (ids: readonly number[]): string =>

@@ -278,7 +278,8 @@ export class RepairModel extends ClusterMetadata {
 
   situation(evidence = this.evidence()) {
     for (const [nodeId, { isWaiting, directoryId, totalBytes = 0 }] of this.nodes)
-      if (isWaiting) this.observer.noteApplicant({ nodeId, directoryId, freeBytes: totalBytes });
+      if (isWaiting)
+        this.observer.noteApplicant({ nodeId, directoryId, freeBytes: totalBytes, disk: 'empty' });
     return { ...this.observer.situation(this.image, this.#quorum.here.members), evidence };
   }
 

@@ -1,7 +1,10 @@
+import type { QuorumDescription } from '../../controller/api/quorum-api.ts';
 import { isCordoned } from '../../controller/brokers/cordon.ts';
 import type { Finding } from '../../controller/repair/situation.ts';
 import { withTimeout } from '../../env/abortable.ts';
-import { usersFirst } from '../../metadata/image.ts';
+import { type MetadataImage, usersFirst } from '../../metadata/image.ts';
+import { awaitedVotersOf } from '../../metadata/repair.ts';
+import { nodeCaller } from '../../model/caller.ts';
 import { ApiError } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
@@ -13,6 +16,7 @@ import type {
   DescribeBrokerResponse,
   ListBrokerProblemsResponse,
   ListClusterEventsResponse,
+  QuorumSurvey,
 } from '../../rpc/generated/varve/v1/admin.ts';
 import { expiringBackups } from '../backup/expiring-backups.ts';
 import { ownProblems, ownWaits, strayProblems } from '../monitoring/own-problems.ts';
@@ -40,13 +44,14 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
   confirmMetadata: {
     needs: () => [],
     async run(context) {
-      const current = await catchesUp(context);
+      const quorum = await catchUp(context);
       const { nodeId, metadata, access, caller } = context;
       const { image } = metadata;
       const shown = access.shows(caller, onCluster('Describe')) ? [...image.brokers.values()] : [];
       return {
         nodeId,
-        current,
+        current: quorum !== undefined,
+        quorum: quorum && surveyOf(quorum, image),
         cordonedIds: shown.map(({ nodeId: id }) => id).filter((id) => isCordoned(image, id)),
         machines: shown.flatMap(({ nodeId: id, machine }) =>
           machine ? { nodeId: id, machine } : [],
@@ -135,16 +140,34 @@ function shownFinding(
   ];
 }
 
-async function catchesUp({ metadata, controller, timers }: Context): Promise<boolean> {
-  if (metadata.leaderId === null) return false;
-  const catchUp = async (late: AbortSignal): Promise<boolean> => {
+/** Resolves with the controller's view of the quorum, or undefined if no controller answers. */
+async function catchUp(context: Context): Promise<QuorumDescription | undefined> {
+  const { metadata, controller, quorum, timers } = context;
+  if (metadata.leaderId === null) return undefined;
+  const ask = async (late: AbortSignal): Promise<QuorumDescription | undefined> => {
+    // The voters come first: the metadata say that a vote is vacant before it is withdrawn.
+    const described = await quorum.describeQuorum(nodeCaller);
     await metadata.reached(await controller.currentPosition(late), late);
-    return true;
+    return described.leaderId === null ? undefined : described;
   };
-  return await withTimeout(CONFIRM_MS, timers, catchUp, false).catch((error: unknown) => {
-    if (error instanceof ApiError) return false;
+  return await withTimeout(CONFIRM_MS, timers, ask, undefined).catch((error: unknown) => {
+    if (error instanceof ApiError) return undefined;
     throw error;
   });
+}
+
+function surveyOf({ members }: QuorumDescription, image: MetadataImage): QuorumSurvey {
+  const voterIds = members.flatMap(({ nodeId, role }) => (role === 'voter' ? nodeId : []));
+  const owed = image.repair?.owedVote;
+  const owingIds = owed && !voterIds.includes(owed.heirId) ? [owed.fromId] : [];
+  return {
+    voterIds,
+    // A new controller counts everybody as heard at first, but knows nobody's log.
+    unheardIds: members.flatMap((each) => (each.isHeardOf && each.matchIndex ? [] : each.nodeId)),
+    vacantIds: [...new Set([...awaitedVotersOf(image), ...owingIds])].filter(
+      (id) => !voterIds.includes(id),
+    ),
+  };
 }
 
 /** The part of an event that a caller may see. */

@@ -63,6 +63,7 @@ export async function surveyCluster(
     isStale: controllerId < 0,
     metadataVersion: levels?.level,
     ...(standby && { standby }),
+    ...(confirmation?.quorum && { quorum: confirmation.quorum }),
     brokers: [
       ...brokers.map((broker) => surveyed(broker, true)),
       ...fencedBrokers.map((broker) => surveyed(broker, false)),

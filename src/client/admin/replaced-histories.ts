@@ -5,7 +5,7 @@ import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { keyedKind } from '../../model/topic-kinds.ts';
 import type { DeletedTopicListing } from '../../rpc/generated/varve/v1/admin.ts';
 
-type HistoryAdvice = Advice & { readonly cause: Warning };
+type HistoryAdvice = Advice<string> & { readonly cause: Warning };
 
 /**
  * A warning for the last deleted event store or table of each name. Applications decide by the

@@ -109,6 +109,17 @@ export interface ClusterSurvey {
   readonly brokers: readonly SurveyedBroker[];
   /** Set while the cluster follows the backups of another one, and serves no clients. */
   readonly standby?: StandbyStatus | undefined;
+  /** The controller's view of the voters. Missing if the survey is stale, or from a node of 0.5.0. */
+  readonly quorum?:
+    | {
+        /** The nodes that vote. */
+        readonly voterIds: readonly number[];
+        /** The voters and observers that have not answered the controller lately. */
+        readonly unheardIds: readonly number[];
+        /** The nodes whose vote was withdrawn, and waits for their new disk or for another node. */
+        readonly vacantIds: readonly number[];
+      }
+    | undefined;
 }
 
 /** A replica on a broker. */

@@ -28,13 +28,15 @@ export interface ObservedPartition extends PartitionDescription {
 }
 
 /**
- * Corrects stale metadata: brokers that do not answer count as down. Current metadata stay as they
- * are, because the controller may hear a broker that this client cannot reach.
+ * Corrects the metadata: a broker counts as down if neither this client nor a controller hears it,
+ * even if it is not fenced yet.
  */
 export function observer(
   survey: ClusterSurvey,
 ): (known: PartitionDescription) => ObservedPartition {
-  const gone = new Set(survey.isStale ? silentIdsOf(survey) : []);
+  const gone = new Set(
+    silentIdsOf(survey).filter((id) => survey.isStale || survey.quorum?.unheardIds.includes(id)),
+  );
   return (known) => {
     const leaderId = gone.has(known.leaderId) ? -1 : known.leaderId;
     const isrIds = known.isrIds.filter((id) => !gone.has(id));
@@ -76,6 +78,10 @@ export function withFewCopies<Partition extends PartitionDescription>(
   const usual = partitions.reduce((most, each) => Math.max(most, copiesOf(each)), 2);
   return partitions.filter((each) => copiesOf(each) < Math.min(usual, brokerCount));
 }
+
+/** Whether any stop blocks writes with acks=all. A single copy is named as such. */
+export const needsAllCopies = (partition: PartitionDescription): boolean =>
+  copiesOf(partition) > 1 && partition.minInSync >= copiesOf(partition);
 
 /** `metadata.version 8; node 1: 0.6.0, up to level 9; nodes 2, 3: …` */
 export function versionsText({ metadataVersion, brokers }: ClusterSurvey): string {

@@ -9,12 +9,15 @@ import {
   problem,
   severities,
   sickIdsOf,
+  start,
 } from '../../model/problems.ts';
 import { spanText } from '../../model/quantities.ts';
 import { historyAdvice } from '../admin/replaced-histories.ts';
 import type { OldestTransaction } from '../admin/transaction-scan.ts';
 import type { AilingPartition, HealthFacts } from './facts.ts';
 import { STALE, silenceText, silentIdsOf } from './observed.ts';
+import { ofQuorum } from './quorum-strength.ts';
+import { type Remedies, remediesOf, returnSteps, worded } from './running-nodes.ts';
 
 /**
  * The one list of problems that the command, the console, `checkHealth` and the metric show, the
@@ -22,25 +25,20 @@ import { STALE, silenceText, silentIdsOf } from './observed.ts';
  */
 export function findProblems(facts: HealthFacts): Problem[] {
   const rank = ({ severity }: Problem): number => severities.indexOf(severity);
-  return [ofBrokers, ofPartitions, ofStandby, ofTopics, ofQueues, ofTransactions, ofMissedChecks]
-    .flatMap((find) => [...find(facts)])
-    .map((each) => unlessCutOff(each, facts))
+  const remedies = remediesOf(facts.reported);
+  return [
+    ...ofBrokers(facts, remedies),
+    ...ofPartitions(facts, remedies),
+    ...ofQuorum(facts.survey, remedies),
+    ...[ofStandby, ofTopics, ofQueues, ofTransactions, ofMissedChecks].flatMap((find) => [
+      ...find(facts),
+    ]),
+  ]
+    .map((each) => worded(each, remedies))
     .sort((a, b) => rank(a) - rank(b));
 }
 
-const cutOffIdsOf = (reported: readonly Problem[]): number[] =>
-  reported.flatMap(({ kind, nodeIds }) => (kind === 'handshake-failed' ? nodeIds : []));
-
-/** It does not help to start a node that runs, and whose certificates cut it off. */
-function unlessCutOff(found: Problem, { reported }: HealthFacts): Problem {
-  const cutOff = cutOffIdsOf(reported);
-  const advisesStart = /(^|; )start (it|nodes?|a majority)\b/.test(found.nextStep);
-  return advisesStart && cutOff.length > 0 && found.nodeIds.every((id) => cutOff.includes(id))
-    ? { ...found, nextStep: 'the nodes run; first mend the TLS handshakes between them' }
-    : found;
-}
-
-function* ofBrokers({ survey, reported }: HealthFacts): Iterable<Problem> {
+function* ofBrokers({ survey, reported }: HealthFacts, remedies: Remedies): Iterable<Problem> {
   const silent = silentIdsOf(survey);
   const down = survey.brokers.filter(({ isInService }) => !isInService).map(({ nodeId }) => nodeId);
   const absent = [...silent, ...down];
@@ -49,7 +47,10 @@ function* ofBrokers({ survey, reported }: HealthFacts): Iterable<Problem> {
       cause:
         silent.length === 0 ? STALE : `${STALE}; ${silenceText(survey)}, which counts as down here`,
       nextStep:
-        'start a majority of the voters that "varve quorum describe" lists, and check the network between them',
+        // A node that is cut off from the others may still answer here.
+        remedies.size > 0 && absent.every((id) => remedies.get(id) === 'mend-tls')
+          ? 'the nodes run; first mend the TLS handshakes between them'
+          : 'start a majority of the voters that "varve quorum describe" lists, and check the network between them',
       nodeIds: absent,
     });
   else if (silent.length > 0)
@@ -62,7 +63,10 @@ function* ofBrokers({ survey, reported }: HealthFacts): Iterable<Problem> {
   for (const id of down)
     yield problem('broker-down', {
       cause: `node ${id} is out of service`,
-      nextStep: `"varve cluster events" and its log say why; start it, or if it is drained, run "varve broker remove ${id}"`,
+      nextStep: start(
+        [id],
+        `"varve cluster events" and its log say why it left; if it is drained, run "varve broker remove ${id}"`,
+      ),
       nodeIds: [id],
     });
   for (const each of reported)
@@ -74,11 +78,10 @@ function* ofBrokers({ survey, reported }: HealthFacts): Iterable<Problem> {
 }
 
 /** Each partition counts once, under its worst ailment. */
-function* ofPartitions({ ailing, reported }: HealthFacts): Iterable<Problem> {
+function* ofPartitions({ ailing, reported }: HealthFacts, remedies: Remedies): Iterable<Problem> {
   const sickIds = reported.flatMap(sickIdsOf);
-  const cutOffIds = cutOffIdsOf(reported);
   for (const [ailment, alike] of Map.groupBy(ailing, ({ problems }) => problems[0]!))
-    yield ofAilment(ailment, alike, sickIds, cutOffIds);
+    yield ofAilment(ailment, alike, sickIds, remedies);
 }
 
 /** @param sickIds nodes that another problem names. They may not catch up by themselves */
@@ -86,24 +89,19 @@ function ofAilment(
   ailment: Ailment,
   alike: readonly AilingPartition[],
   sickIds: readonly number[],
-  cutOffIds: readonly number[],
+  remedies: Remedies,
 ): Problem {
   const idsOf = (pick: (each: AilingPartition) => readonly number[]): number[] =>
     [...new Set(alike.flatMap(pick))].sort((a, b) => a - b);
   const partitions = alike.map(partitionName);
   const names = nameList(partitions);
   const down = idsOf(({ offlineIds }) => offlineIds);
-  const start = Array.from(
-    Map.groupBy(down, (id) => (cutOffIds.includes(id) ? 'mend the TLS handshakes of' : 'start')),
-    ([step, ids]) => `${step} ${nodesText(ids)}`,
-  );
   if (ailment === 'offline') {
     const place = partitionArguments(partitions);
     const giveUp = `if no replica with all records can return, "varve partition elect ${place} --unclean" goes on with fewer records, and "varve partition recreate ${place}" with none`;
-    const allRun = down.length > 0 && down.every((id) => cutOffIds.includes(id));
     return problem('partition-offline', {
       cause: `no leader for ${names}`,
-      nextStep: (allRun ? start : [...start, giveUp]).join('; '),
+      nextStep: down.length === 0 ? giveUp : start(down, giveUp),
       nodeIds: down,
       partitions,
     });
@@ -121,7 +119,7 @@ function ofAilment(
       ailment === 'below-minimum'
         ? `too few replicas of ${names} are in sync for writes with acks=all`
         : `not all replicas of ${names} are in sync`,
-    nextStep: [...start, ...watch, 'stop no other node'].join('; '),
+    nextStep: [...returnSteps(down, remedies), ...watch, 'stop no other node'].join('; '),
     nodeIds,
     partitions,
   });
@@ -142,8 +140,10 @@ function* ofStandby({ standby }: HealthFacts): Iterable<Problem> {
 }
 
 function* ofTopics({
+  survey,
   standby,
   fewCopies,
+  withoutSpare,
   restoring,
   deleted,
   tierProblems,
@@ -154,6 +154,13 @@ function* ofTopics({
       cause: `a single copy, or fewer than the rest of the topic: ${nameList(partitions)}`,
       nextStep: 'add copies with "varve topic alter NAME --replication-factor N"',
       partitions,
+    });
+  // Two brokers have no room for a spare, and `voters-too-few` advises a third.
+  if (withoutSpare.length > 0 && survey.brokers.length > 2)
+    yield problem('minimum-too-high', {
+      cause: `${nameList(withoutSpare)}: writes with acks=all need every replica, so they wait during each restart`,
+      nextStep:
+        'add copies with "varve topic alter NAME --replication-factor N", or lower min.insync.replicas',
     });
   if (restoring.length > 0 && (standby === undefined || standby.isPromoting))
     yield problem('restore-unfinished', {

@@ -1,10 +1,11 @@
 import { type BrokerImage, isActive } from '../../metadata/image.ts';
 import { marksOf } from '../../metadata/repair-state.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
+import type { Action } from '../../model/problems.ts';
 import { sizeText, spanText } from '../../model/quantities.ts';
 import { type Applicant, type Need, type Situation, servedBytes } from './situation.ts';
 
-/** For each id under which an empty node waits: its replacement, or what stands in the way. */
+/** For each id under which another data directory waits: its replacement, or what stands in the way. */
 export const emptyDiskNeeds = (situation: Situation): Need[] =>
   [...Map.groupBy(situation.applicants, ({ nodeId }) => nodeId)].map(([nodeId, applicants]) => ({
     nodeIds: [nodeId],
@@ -13,17 +14,32 @@ export const emptyDiskNeeds = (situation: Situation): Need[] =>
 
 function needOf(situation: Situation, id: NodeId, [applicant, twin]: readonly Applicant[]): Need {
   const broker = situation.image.brokers.get(id);
-  const waits = `node ${id} waits with an empty data directory`;
-  const byHand = `start it with its data directory; if that is lost, run "varve broker replace ${id}"`;
+  const isRejected = applicant!.disk !== 'empty';
+  const waits = isRejected
+    ? `node ${id} runs with an old data directory, which the cluster rejects`
+    : `node ${id} waits with an empty data directory`;
+  const mount = (ifLost: string): Action => ({
+    kind: 'mount',
+    nodeIds: [id],
+    otherwise: `if that is lost, ${ifLost}`,
+  });
+  const byHand = mount(`run "varve broker replace ${id}"`);
   if (twin !== undefined || (broker !== undefined && broker.state !== 'fenced'))
     return {
       cause: `${waits}, and another process has the same id`,
       nextStep: 'stop one of them, or give it a node id of its own',
     };
+  if (isRejected)
+    return {
+      cause: waits,
+      nextStep: mount(
+        'restart it with an empty one, and keep the old one until the node is in sync',
+      ),
+    };
   if (broker === undefined)
     return {
       cause: `${waits}, and the metadata quorum has a member with that id`,
-      nextStep: `if its old data directory is lost, run "varve quorum remove-voter ${id}"`,
+      nextStep: mount(`run "varve quorum remove-voter ${id}"`),
     };
   const step = { kind: 'replace', applicant: applicant! } as const;
   // The controller has changed within a replacement, or a command has failed within one.
@@ -32,7 +48,7 @@ function needOf(situation: Situation, id: NodeId, [applicant, twin]: readonly Ap
   if (unserved.length > 0)
     return {
       cause: `${waits}, and no other node serves these, so its old one may have the only records`,
-      nextStep: `start it with its data directory; if that is lost, first do what health advises for those partitions`,
+      nextStep: mount('first do what health advises for those partitions'),
       partitions: unserved,
     };
   if (held.length > 0)
@@ -45,7 +61,9 @@ function needOf(situation: Situation, id: NodeId, [applicant, twin]: readonly Ap
   if (freeBytes > 0 && bytes > freeBytes)
     return {
       cause: `${waits} that has ${sizeText(freeBytes)} free beyond its reserve, and its replicas take ${sizeText(bytes)}`,
-      nextStep: `mount its volume, or give it a larger disk; or move its replicas away with "varve broker drain ${id}"`,
+      nextStep: mount(
+        `give it a larger disk, or move its replicas away with "varve broker drain ${id}"`,
+      ),
     };
   const isInPlace = (situation.evidence?.directories.get(id) ?? directoryId) === directoryId;
   if ((isInPlace && !hasThinOnes) || situation.standings.get(id) === 'gone')

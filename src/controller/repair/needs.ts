@@ -1,5 +1,5 @@
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
-import { nodesText } from '../../model/problems.ts';
+import { nodesText, start } from '../../model/problems.ts';
 import type { Planning } from '../../placement/balance.ts';
 import { balancingNeeds } from './balancing.ts';
 import { bucketNeeds } from './bucket-users.ts';
@@ -51,7 +51,10 @@ function markedNeeds(situation: Situation): Need[] {
     },
     {
       cause: `${nodesText(nodeIds)} may have records that the leader lacks, so partitions are held: they are not rebuilt or balanced, and no move deletes those replicas`,
-      nextStep: `start ${nodesText(nodeIds)} and resolve any conflict that health names, or give those records up with "varve broker drain ${nodeIds.join(' ')}"`,
+      nextStep: start(
+        nodeIds,
+        `then resolve any conflict that health names, or give those records up with "varve broker drain ${nodeIds.join(' ')}"`,
+      ),
       partitions: held,
       nodeIds,
     },

@@ -1,5 +1,5 @@
 import type { Clock } from '../../env/ports.ts';
-import type { MetadataImage } from '../../metadata/image.ts';
+import { isActive, type MetadataImage } from '../../metadata/image.ts';
 import type { DiskSize } from '../../model/disk-report.ts';
 import type { NodeId } from '../../model/ids.ts';
 import type { QuorumMember } from '../api/quorum-api.ts';
@@ -10,7 +10,7 @@ import { type RepairConfig, repairConfigOf } from './repair-config.ts';
 import { type Applicant, roomOn, type Situation } from './situation.ts';
 import { type Standing, Standings, steadyMsOf } from './standings.ts';
 
-/** An empty node asks again every second. */
+/** A node that is kept out asks again every second. */
 const APPLICANT_MS = 4_000;
 /** Anybody who reaches the peer port can apply. */
 const MAX_APPLICANTS = 1_000;
@@ -33,9 +33,13 @@ export class Observer implements Observed {
     this.#config = config;
     this.#clock = clock;
     this.#replica = replica;
-    replica.onImage((before, after) =>
-      this.#standings.follow(before, after, clock.monotonicMs(), this.#delayMsIn(after)),
-    );
+    replica.onImage((before, after) => {
+      this.#standings.follow(before, after, clock.monotonicMs(), this.#delayMsIn(after));
+      // The node has come with the right data directory. If a second process runs, it asks again.
+      for (const [key, { nodeId }] of this.#applicants)
+        if (isActive(after.brokers.get(nodeId)) && !isActive(before.brokers.get(nodeId)))
+          this.#applicants.delete(key);
+    });
     replica.whenActive(() => {
       this.#standings.reset(replica.image, clock.monotonicMs());
       this.#disks.clear();
@@ -91,12 +95,13 @@ export class Observer implements Observed {
   }
 }
 
-/** Whether another data directory has the id, as a member or as a broker with replicas. */
+/** Whether another or a newer data directory has the id, as a member or as a broker with replicas. */
 function isKeptOut(
   image: MetadataImage,
   members: readonly QuorumMember[],
-  { nodeId, directoryId }: Applicant,
+  { nodeId, directoryId, disk }: Applicant,
 ): boolean {
+  if (disk === 'older copy') return true;
   const member = members.find((each) => each.nodeId === nodeId);
   return member === undefined
     ? hasOtherDirectory(image, nodeId, directoryId)

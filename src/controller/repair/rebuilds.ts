@@ -1,7 +1,7 @@
 import { targetOf } from '../../metadata/partition-health.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import type { NodeId } from '../../model/ids.ts';
-import { nodesText } from '../../model/problems.ts';
+import { nodesText, start } from '../../model/problems.ts';
 import { Balancer, type Planning } from '../../placement/balance.ts';
 import type { Broker, Layout } from '../../placement/layout.ts';
 import { bestPlace, overlap, spreadGain } from '../../placement/rule.ts';
@@ -113,49 +113,50 @@ function adviceOf(
 ): Need {
   const [goneIds, fullIds] = [nodeIds.filter(isGone), nodeIds.filter((id) => !isGone(id))];
   const states: string[] = [];
-  const cures: string[] = [];
-  if (goneIds.length > 0) {
+  if (goneIds.length > 0)
     states.push(`${nodesText(goneIds)} ${goneIds.length === 1 ? 'is' : 'are'} gone`);
-    cures.push(`start ${nodesText(goneIds)}`);
-  }
-  if (fullIds.length > 0) {
+  if (fullIds.length > 0)
     states.push(
       `${nodesText(fullIds)} ${fullIds.length === 1 ? 'has' : 'have'} no space to catch up`,
     );
-    cures.push(`free space on ${nodesText(fullIds)}`);
-  }
-  const [lost, cure] = [states.join(', '), cures.join(' and ')];
-  const drain = `"varve broker drain ${nodeIds.join(' ')}"`;
+  const [consequence, otherwise] = waysOn(`"varve broker drain ${nodeIds.join(' ')}"`, obstacle);
+  const rest = [
+    ...(fullIds.length > 0 ? [`free space on ${nodesText(fullIds)}`] : []),
+    ...(otherwise ? [`if that is impossible, ${otherwise}`] : []),
+  ].join('; ');
+  return {
+    cause: `${states.join(', ')}, ${consequence}`,
+    nextStep: goneIds.length > 0 ? start(goneIds, rest) : rest,
+  };
+}
+
+function waysOn(drain: string, obstacle?: Obstacle): [consequence: string, otherwise?: string] {
   switch (obstacle) {
     case 'pinned':
-      return {
-        cause: `${lost}, so the move that was asked for cannot end`,
-        nextStep: `${cure}, or run "varve cluster rebalance --cancel"`,
-      };
+      return [
+        'so the move that was asked for cannot end',
+        'run "varve cluster rebalance --cancel"',
+      ];
     case 'needed':
-      return {
-        cause: `${lost}, and the move cannot go elsewhere, as too few other replicas have the newest records`,
-        nextStep: cure,
-      };
+      return [
+        'and the move cannot go elsewhere, as too few other replicas have the newest records',
+      ];
     case 'no report':
-      return {
-        cause: `${lost}, and nothing is rebuilt, as the leaders do not answer the controller`,
-        nextStep: `check the network between the nodes; or ${cure}, or run ${drain}`,
-      };
+      return [
+        'and nothing is rebuilt, as the leaders do not answer the controller',
+        `check the network between the other nodes, or run ${drain}`,
+      ];
     case 'no room':
-      return {
-        cause: `${lost}, and no other disk stays below ${100 * ROOM_SHARE}% with another replica`,
-        nextStep: `${cure}, add a node, or free space on the others; ${drain} ignores that limit`,
-      };
+      return [
+        `and no other disk stays below ${100 * ROOM_SHARE}% with another replica`,
+        `add a node, or free space on the others; ${drain} ignores that limit`,
+      ];
     case 'no broker':
-      return {
-        cause: `${lost}, and no broker can take another replica with the same spread over racks and machines`,
-        nextStep: `${cure}, or start a new node in the same rack (a drained one gets nothing); if the rack is lost for good and another broker is free, run ${drain}`,
-      };
+      return [
+        'and no broker can take another replica with the same spread over racks and machines',
+        `start a new node in the same rack (a drained one gets nothing); if the rack is lost for good and another broker is free, run ${drain}`,
+      ];
     default:
-      return {
-        cause: `${lost}, and other brokers can take the replicas`,
-        nextStep: `${cure}, or run ${drain}`,
-      };
+      return ['and other brokers can take the replicas', `run ${drain}`];
   }
 }

@@ -1,4 +1,4 @@
-import { withTimeout } from '../../env/abortable.ts';
+import { orAbort, withTimeout } from '../../env/abortable.ts';
 import { inSlices } from '../../env/in-slices.ts';
 import { PeriodicTask, type PeriodicTaskDeps } from '../../env/periodic-task.ts';
 import type { Clock } from '../../env/ports.ts';
@@ -9,6 +9,7 @@ import type { ReportReplicasResponse } from '../../rpc/generated/varve/internal/
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Controller } from '../controller.ts';
 import type { QuorumAdmin } from '../quorum-admin.ts';
+import { leaderlessDeleted } from './deleted-topics.ts';
 import { needsOf } from './needs.ts';
 import type { Observer } from './observer.ts';
 import type { RepairConfig } from './repair-config.ts';
@@ -21,7 +22,7 @@ const MAX_TICK_MS = 1_000;
 const RETRY_TICKS = 10;
 /** After a look that has found nothing to do, the next waits this many times as long as it took. */
 const IDLE_FACTOR = 20;
-/** Health gets the last findings if new ones take longer. */
+/** Health is told to check again if the findings take longer. */
 const FINDINGS_MS = 1_000;
 /** A change of a disk's use counts from this share on. */
 const DISK_STEP = 0.02;
@@ -62,7 +63,6 @@ export class Repairer {
   /** What the last look with evidence has found, if that has not led to a step. */
   #refused: { readonly key: Key; readonly needs: readonly Need[]; ticksLeft: number } | undefined;
   #isRelieving = false;
-  #findings: readonly Finding[] = [];
 
   constructor({ repairDelayMs }: RepairConfig, deps: RepairerDeps) {
     this.#deps = deps;
@@ -75,27 +75,29 @@ export class Repairer {
     deps.controller.replica.whenActive((isLeading) => {
       this.#task?.stop();
       this.#task = isLeading ? new PeriodicTask(deps, options).start() : undefined;
-      [this.#refused, this.#findings] = [undefined, []];
+      this.#refused = undefined;
     });
   }
 
-  /** Empty unless this node is the active controller. */
+  /** Empty unless this node is the active controller. All are about the situation as it is now. */
   async findings(): Promise<readonly Finding[]> {
     if (this.#task === undefined) return [];
     const situation = this.#situation();
-    const find = async (): Promise<void> => {
-      const assumed = await this.#needs.of(situation);
-      const needs = hasStep(assumed) ? (this.#refused?.needs ?? assumed) : assumed;
+    const found = leaderlessDeleted(situation.image);
+    const find = async (late: AbortSignal): Promise<readonly Finding[]> => {
+      const assumed = await this.#needs.of(situation, late);
+      const refused = this.#refused;
+      const needs = refused && isSameKey(keyOf(situation), refused.key) ? refused.needs : assumed;
+      found.push(...needs.map((need) => findingOf(need, situation)));
       // Only the needs know why an empty broker gets nothing, and a rebalance would ignore that.
-      const weaknesses = (await this.#weaknesses.of(situation)).filter(
+      return (await this.#weaknesses.of(situation, late)).filter(
         ({ kind, nodeIds }) =>
           kind !== 'broker-empty' ||
           !needs.some((need) => need.nodeIds?.some((id) => nodeIds?.includes(id))),
       );
-      this.#findings = [...needs.map((need) => findingOf(need, situation)), ...weaknesses];
     };
-    await withTimeout(FINDINGS_MS, this.#deps.timers, find, undefined);
-    return this.#findings;
+    const rest = await withTimeout(FINDINGS_MS, this.#deps.timers, find, [UNFINISHED]);
+    return [...found, ...rest];
   }
 
   #situation(image: MetadataImage = this.#deps.controller.image): Situation {
@@ -190,6 +192,12 @@ function findingOf({ step, isUnderWay, ...need }: Need, { repairMode }: Situatio
   return { kind: 'repair-running', ...need, nextStep: 'the controller is taking care of that' };
 }
 
+const UNFINISHED: Finding = {
+  kind: 'repair-not-checked',
+  cause: 'the controller has not finished looking for repairs and weak placements',
+  nextStep: 'check again',
+};
+
 /** Equal for situations that lead to the same decisions. Its parts are compared by identity. */
 type Key = readonly unknown[];
 
@@ -198,7 +206,7 @@ function keyOf({ image, standings, members, applicants, disks, ...rest }: Situat
     id,
     Math.floor(freeBytes / totalBytes / DISK_STEP),
   ]);
-  const fields = ['nodeId', 'directoryId', 'role', 'isHeardOf'];
+  const fields = ['nodeId', 'directoryId', 'role', 'isHeardOf', 'disk'];
   const { topics, brokers, brokerConfigs, degradedBrokers, repair } = image;
   const texts = [
     JSON.stringify([[...standings], uses, rest]),
@@ -219,15 +227,19 @@ class Latest<Result> {
     this.#work = work;
   }
 
-  /** While a run for an older situation is under way, it gives that one's result. */
-  of(situation: Situation): Promise<Result> {
+  /** Waits for the end of a run for another situation. */
+  async of(situation: Situation, signal?: AbortSignal): Promise<Result> {
     const key = keyOf(situation);
-    if (this.#last && (this.#isBusy || isSameKey(key, this.#last.key))) return this.#last.result;
+    while (this.#last) {
+      if (isSameKey(key, this.#last.key)) return await this.#last.result;
+      if (!this.#isBusy) break;
+      await orAbort(this.#last.result, signal);
+    }
     this.#isBusy = true;
     const result = this.#work(situation).finally(() => {
       this.#isBusy = false;
     });
     this.#last = { key, result };
-    return result;
+    return await result;
   }
 }

@@ -29,12 +29,14 @@ export const roomOn = (
     ? Number.POSITIVE_INFINITY
     : freeBytes - (1 - share) * totalBytes;
 
-/** An empty node that asks to join under the id of a member or a broker. */
+/** A node that asks to join under the id of a member or a broker, with another data directory. */
 export interface Applicant {
   readonly nodeId: NodeId;
   readonly directoryId: string;
   /** 0 if it is not known. */
   readonly freeBytes: number;
+  /** Only an empty data directory can replace the one that the cluster knows. */
+  readonly disk: 'empty' | 'used' | 'older copy';
 }
 
 /** What a broker has said of itself, after it had the metadata that a decision rests on. */

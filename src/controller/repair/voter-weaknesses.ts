@@ -1,6 +1,6 @@
 import { awaitedVotersOf } from '../../metadata/repair.ts';
 import type { NodeId } from '../../model/ids.ts';
-import { nodesText } from '../../model/problems.ts';
+import { nodesText, start } from '../../model/problems.ts';
 import type { Broker, Layout } from '../../placement/layout.ts';
 import { overlap } from '../../placement/rule.ts';
 import { majorityOf } from '../../raft/majority.ts';
@@ -13,29 +13,32 @@ export const voterWeaknesses = (
   listedIds: readonly NodeId[],
 ): Finding[] => [
   ...missingVoters(situation),
-  ...twoVoters(situation, layout),
+  ...fewVoters(situation, layout),
   ...outdatedList(situation, listedIds),
   ...crowdedVoters(situation, layout),
 ];
 
-/** As after a dead voter was removed by hand. */
-function twoVoters(situation: Situation, layout: Layout): Finding[] {
+/** As after a dead voter was removed by hand. A node on its own is not expected to survive a stop. */
+function fewVoters(situation: Situation, layout: Layout): Finding[] {
   const { members, image } = situation;
   const voterIds = voterIdsOf(situation);
   const isVoteOnItsWay = image.repair?.owedVote !== undefined || awaitedVotersOf(image).length > 0;
-  if (voterIds.length !== 2 || isVoteOnItsWay) return [];
+  if (voterIds.length > 2 || image.brokers.size < 2 || isVoteOnItsWay) return [];
   const places = voterIds.map((id) => layout.broker(id));
   const [heir] = members
     .filter(({ role }) => role !== 'voter')
     .map(({ nodeId }) => layout.broker(nodeId))
     .filter(({ takes }) => takes)
     .sort((a, b) => overlap(places, a) - overlap(places, b));
-  if (heir === undefined) return [];
+  const fewest =
+    voterIds.length === 1 ? 'is one voter, so its loss' : 'are two voters, so the loss of either';
   return [
     {
       kind: 'voters-too-few',
-      cause: 'there are two voters, so the loss of either would stop all changes of the metadata',
-      nextStep: `run "varve quorum add-voter ${heir.nodeId}"`,
+      cause: `there ${fewest} would stop all changes of the metadata`,
+      nextStep: heir
+        ? `run "varve quorum add-voter ${heir.nodeId}"`
+        : 'add a node, and then make it a voter',
       nodeIds: voterIds,
     },
   ];
@@ -67,7 +70,7 @@ const missingVoters = ({ members, image }: Situation): Finding[] =>
     .map(({ nodeId }) => ({
       kind: 'voter-missing',
       cause: `node ${nodeId} is no broker and does not answer, but counts as a voter, so fewer other voters may fail`,
-      nextStep: `start it, or run "varve quorum remove-voter ${nodeId}"`,
+      nextStep: start([nodeId], `if that is impossible, run "varve quorum remove-voter ${nodeId}"`),
       nodeIds: [nodeId],
     }));
 

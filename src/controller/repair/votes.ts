@@ -1,5 +1,6 @@
 import { awaitedVotersOf } from '../../metadata/repair.ts';
 import type { NodeId } from '../../model/ids.ts';
+import { start } from '../../model/problems.ts';
 import { overlap } from '../../placement/rule.ts';
 import type { QuorumMember } from '../api/quorum-api.ts';
 import { brokersOf, isFit, type Need, type Situation, type Step, voterIdsOf } from './situation.ts';
@@ -27,7 +28,7 @@ export function voteNeeds(situation: Situation): Need[] {
 /** An even number tolerates no more faults than one fewer, so an operator is likely within a change. */
 const surplus = (fromId: NodeId): Need => ({
   cause: `voter ${fromId} is gone, and its vote does not pass on, as the number of voters is even`,
-  nextStep: `start it, or run "varve quorum remove-voter ${fromId}"`,
+  nextStep: start([fromId], `if that is impossible, run "varve quorum remove-voter ${fromId}"`),
   nodeIds: [fromId],
 });
 
@@ -57,14 +58,20 @@ function withHeir(situation: Situation, fromId: NodeId, [heir]: readonly QuorumM
   const rack = situation.image.brokers.get(fromId)?.rack;
   return {
     cause: `voter ${fromId} is gone, and no observer in service can take its vote with the same spread`,
-    nextStep: `start it, or a new node ${rack ? `in rack ${rack}` : 'on another machine'}`,
+    nextStep: start(
+      [fromId],
+      `if that is impossible, start a new node ${rack ? `in rack ${rack}` : 'on another machine'}`,
+    ),
     nodeIds: [fromId],
   };
 }
 
 const passing = (fromId: NodeId, heirId: NodeId, step: Step): Need => ({
   cause: `voter ${fromId} has been gone, and node ${heirId} can take its vote`,
-  nextStep: `start it, or run "varve quorum remove-voter ${fromId}" and "varve quorum add-voter ${heirId}"`,
+  nextStep: start(
+    [fromId],
+    `if that is impossible, run "varve quorum remove-voter ${fromId}" and "varve quorum add-voter ${heirId}"`,
+  ),
   nodeIds: [fromId],
   step,
 });

@@ -84,8 +84,8 @@ export interface FormedOwner {
    * asks again.
    */
   onJoin(member: Member, address: string): Promise<void>;
-  /** An empty node that may belong to this cluster has introduced itself. */
-  onEmptyNode?(member: Member, freeBytes: number): void;
+  /** A node that is empty, or that asks to join this cluster again, has introduced itself. */
+  onApplicant?(member: Member, freeBytes: number, isEmpty: boolean): void;
 }
 
 /** With `let-in`, the leader has added this node, and that is committed. */
@@ -339,15 +339,17 @@ export class Bootstrap {
     const isVoter = this.#options.voters.has(from.id);
     if (isVoter && !this.#seen.some((seen) => sameMember(seen, from))) this.#wake();
     this.#learnAddress(request);
-    this.#noticeEmpty(request.introduction);
+    this.#noticeApplicant(request);
     const refusal = request.wantsToJoin ? await this.#letIn(request.introduction) : '';
     return { introduction: this.#introduction(), refusal };
   }
 
-  #noticeEmpty({ self, formed, clusterId, address, freeBytes }: Introduction): void {
+  #noticeApplicant({ introduction, wantsToJoin }: IntroduceRequest): void {
+    const { self, formed, address, freeBytes } = introduction;
+    const { clusterId } = formed ?? introduction;
     const mayBeOurs = clusterId === '' || clusterId === this.#owner?.formed().clusterId;
-    if (formed === undefined && address !== '' && mayBeOurs)
-      this.#owner?.onEmptyNode?.(self, freeBytes);
+    if ((formed === undefined || wantsToJoin) && address !== '' && mayBeOurs)
+      this.#owner?.onApplicant?.(self, freeBytes, formed === undefined);
   }
 
   #learnAddress({ introduction, wantsToJoin }: IntroduceRequest): void {

@@ -81,6 +81,7 @@ test('the problems of users come before those of internal topics', async () => {
   expect((await call('health', {})).problems).toMatchObject([
     { kind: 'partition-offline' },
     { kind: 'under-replicated' },
+    { kind: 'no-voter-to-spare' },
     { kind: 'broker-down' },
     { kind: 'few-copies', partitions: ['__redrive.q-0', '__redrive.q-1', '__redrive.q-2'] },
   ]);

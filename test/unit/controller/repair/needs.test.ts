@@ -8,9 +8,11 @@ import {
 import { topicByName } from '../../../../src/metadata/image.ts';
 import { holdRecords } from '../../../../src/metadata/repair.ts';
 import { marksOf } from '../../../../src/metadata/repair-state.ts';
+import { stepText } from '../../../../src/model/problems.ts';
 import { GONE_MS, MINUTE_MS, RepairModel } from '../../../support/repair-model.ts';
 
 const causes = (model) => model.needs().map(({ cause }) => cause);
+const advice = (model) => model.needs().map(({ nextStep }) => stepText(nextStep));
 const counts = (model) =>
   [...model.nodes.keys()].map(
     (id) => model.partitions.filter(({ replicas }) => replicas.includes(id)).length,
@@ -95,7 +97,7 @@ describe('an empty disk', () => {
     model.nodes.get(3).totalBytes = 1_999;
     expect(await emptied(model, 3).step()).toBeUndefined();
     model.nodes.get(3).totalBytes = 2_000;
-    model.observer.noteApplicant({ nodeId: 3, directoryId: 'twin', freeBytes: 0 });
+    model.observer.noteApplicant({ nodeId: 3, directoryId: 'twin', freeBytes: 0, disk: 'empty' });
     expect([await model.step(), causes(model)]).toEqual([
       undefined,
       [expect.stringContaining('same id')],
@@ -177,7 +179,7 @@ describe('a node that stays away', () => {
     model.config.repairMode = 'restore';
     await goneAfterDelay(model, 4).settle();
     expect([model.targets('t'), model.targets('u')]).toEqual(['124', '123']);
-    expect(model.needs()).toMatchObject([{ nextStep: expect.stringContaining('--cancel') }]);
+    expect(advice(model)).toEqual([expect.stringContaining('--cancel')]);
   });
 
   test('lets a drain wait for it if no other broker fits', async () => {
@@ -275,9 +277,7 @@ describe('a node that stays away', () => {
     await model.addVoter(4);
     await model.settle();
     expect(model.voters).toEqual([1, 2, 3, 4]);
-    expect(model.needs()).toMatchObject([
-      { nextStep: 'start it, or run "varve quorum remove-voter 3"' },
-    ]);
+    expect(advice(model)).toEqual([expect.stringContaining('"varve quorum remove-voter 3"')]);
   });
 
   test('still passes it on after an operator has mistyped an id', async () => {
@@ -355,7 +355,7 @@ describe('a witness that was given up', () => {
     'is not deleted by an earlier move (automatic: %s), until it is in sync',
     (isAutomatic) => {
       const model = heldInMove(isAutomatic);
-      expect(model.needs()).toMatchObject([{ nextStep: expect.stringContaining('drain 3') }]);
+      expect(advice(model)).toEqual([expect.stringContaining('drain 3')]);
       model.start(3);
       model.sync();
       expect(model.partitions[0].replicas).toEqual([1, 2, 4]);
@@ -407,7 +407,7 @@ describe('a witness that was given up', () => {
     giveUp(model);
     await emptied(model, 3).settle();
     expect(model.steps).toEqual([]);
-    expect(model.needs()[0].nextStep).toContain('varve broker replace 3');
+    expect(advice(model)[0]).toContain('varve broker replace 3');
   });
 
   test('stays a witness if the leader would be alone without it', () => {
@@ -746,7 +746,8 @@ describe('health', () => {
     expect(model.weaknesses()).toMatchObject([
       { kind: 'voters-too-few', nextStep: 'run "varve quorum add-voter 4"' },
     ]);
-    expect(found(RepairModel.of('ab', 2))).toEqual([]);
+    expect(found(RepairModel.of('ab', 2))).toEqual(['voters-too-few']);
+    expect(found(RepairModel.of('a', 1))).not.toContain('voters-too-few');
   });
 
   test('names a list of voters most of which have left', () => {

@@ -93,6 +93,13 @@ export interface ClusterConfirmation {
   readonly current: boolean;
   readonly cordonedIds: readonly number[];
   readonly machines: readonly BrokerMachine[];
+  readonly quorum?: QuorumSurvey | undefined;
+}
+
+export interface QuorumSurvey {
+  readonly voterIds: readonly number[];
+  readonly unheardIds: readonly number[];
+  readonly vacantIds: readonly number[];
 }
 
 export interface BrokerMachine {
@@ -143,6 +150,13 @@ export interface HealthProblem {
   readonly nextStep: string;
   readonly nodeIds: readonly number[];
   readonly partitions: readonly string[];
+  readonly action?: HealthAction | undefined;
+}
+
+export interface HealthAction {
+  readonly kind: string;
+  readonly nodeIds: readonly number[];
+  readonly otherwise?: string | undefined;
 }
 
 export interface ListClusterEventsRequest {

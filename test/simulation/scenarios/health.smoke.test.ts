@@ -1,0 +1,147 @@
+import { expect, test } from 'vitest';
+import { hostOf } from '../../support/server-cluster.ts';
+import { DELAY_MS, running } from './repairing-cluster.ts';
+
+const kindsOf = (problems) => problems.map(({ severity, kind }) => `${severity} ${kind}`);
+const adviceOf = (problems) => problems.map(({ nextStep }) => nextStep).join('\n');
+const failures = (problems) => problems.filter(({ severity }) => severity !== 'warning');
+
+function isolate(cluster, id) {
+  for (const other of [...cluster.nodes.keys()].map(hostOf).concat('clients'))
+    cluster.wires.cut(hostOf(id), other);
+}
+
+test('with two of five voters lost, health fails until its advice is followed', async () => {
+  const world = await running('     ', {}, [1, 2, 3, 4, 5]);
+  await world.cluster.stop(5);
+  await world.cluster.pass(2 * DELAY_MS);
+  expect(failures(await world.problems())).toEqual([]);
+  await world.cluster.stop(4);
+  await world.cluster.pass(2 * DELAY_MS);
+  const found = failures(await world.problems());
+  expect(found).toMatchObject([{ kind: 'no-voter-to-spare', nodeIds: [4, 5] }]);
+  expect((await world.command('cluster health')).code).toBe(1);
+  for (const [, line] of found[0].nextStep.matchAll(/"varve ([^"]+)"/g))
+    expect(await world.command(line)).toMatchObject({ code: 0 });
+  expect(failures(await world.problems())).toEqual([]);
+  await world.cluster.stop(3);
+  expect(await world.command('topic create u --replication-factor 2')).toMatchObject({ code: 0 });
+});
+
+/** Node 3 votes, and has no replica. */
+async function withIdleVoter(settings = {}) {
+  const world = await running('    ', { 'cluster.repair': 'off', ...settings });
+  await world.start(4);
+  await world.command('broker drain 3');
+  return world;
+}
+
+test('a vote that waits for a new disk is missed, and two voters by choice only get a warning', async () => {
+  const world = await withIdleVoter();
+  await world.cluster.stop(3);
+  await world.command('broker replace 3');
+  expect(await world.voters()).toEqual([1, 2]);
+  expect(failures(await world.problems())).toMatchObject([{ nodeIds: [3] }]);
+  await world.command('quorum remove-voter 3');
+  expect(kindsOf(await world.problems())).toEqual([
+    'warning broker-down',
+    'warning voters-too-few',
+  ]);
+});
+
+test('a node that nobody hears counts as down before it is fenced', async () => {
+  const world = await running('   ', { 'broker.session.timeout.ms': '60s' });
+  const id = ((await world.cluster.controller(1)) % 3) + 1;
+  isolate(world.cluster, id);
+  expect(kindsOf(await world.problems())).toEqual(
+    expect.arrayContaining(['warning broker-silent', 'error no-voter-to-spare']),
+  );
+  expect((await world.problems()).flatMap(({ partitions }) => partitions)).toContain('t-0');
+});
+
+test('a topic that needs all its replicas only gets a warning', async () => {
+  const world = await running('   ');
+  await world.command('topic create pair --replication-factor 2');
+  expect(await world.problems()).toMatchObject([
+    { kind: 'minimum-too-high', severity: 'warning', cause: expect.stringMatching(/^pair:/) },
+  ]);
+});
+
+test.each(['a replaced disk', 'an older copy of its disk'])(
+  'a node that runs with %s is not to be started, and an empty disk lets it in',
+  async (kind) => {
+    const world = await running('   ');
+    const { cluster } = world;
+    const id = ((await cluster.controller(1)) % 3) + 1;
+    await cluster.stop(id);
+    const old = cluster.node(id).machine.disk.state.clone();
+    if (kind === 'a replaced disk') cluster.wipe(id);
+    await world.start(id);
+    await cluster.pass(2_000);
+    await cluster.stop(id);
+    cluster.add(id, old);
+    world.boot(id).catch(() => {});
+    await cluster.pass(2 * DELAY_MS);
+    const problems = await world.problems();
+    expect(problems).toContainEqual(
+      expect.objectContaining({ cause: expect.stringContaining('rejects'), nodeIds: [id] }),
+    );
+    expect(adviceOf(problems)).not.toMatch(/\bstart (it|node)/);
+    cluster.wipe(id);
+    await world.start(id);
+    await cluster.pass(2_000);
+    expect(await world.problems()).toEqual([]);
+  },
+);
+
+test('a deleted topic that keeps an empty disk out is named with its purge', async () => {
+  const world = await running('   ');
+  const { cluster } = world;
+  await world.command('topic create alone --partitions 3 --replication-factor 1');
+  await world.command('topic delete alone --yes');
+  cluster.wipe(3);
+  const started = world.boot(3);
+  await cluster.pass(2 * DELAY_MS);
+  const advice = adviceOf(await world.problems());
+  expect(advice).not.toMatch(/\bstart (it|node)/);
+  const [, purge] = /"varve (topic purge alone [^"]+)"/.exec(advice);
+  expect(await world.command(purge)).toMatchObject({ code: 0 });
+  await cluster.run(started);
+});
+
+test('no finding outlives its cause, also if the controller is slow to look again', async () => {
+  const world = await running('     ', {
+    'cluster.repair': 'off',
+    'broker.session.timeout.ms': '60s',
+  });
+  const { cluster } = world;
+  const id = ((await cluster.controller(1)) % 3) + 1;
+  await cluster.stop(id);
+  cluster.wipe(id);
+  const started = world.boot(id);
+  await cluster.pass(5_000);
+  expect(adviceOf(await world.problems())).toContain('broker replace');
+  await world.command(`broker replace ${id}`);
+  await cluster.run(started);
+  // For an empty broker the controller asks all for their sizes, and one does not answer.
+  await world.start(4, 5);
+  await cluster.pass(5_000);
+  isolate(cluster, 5);
+  const problems = await world.problems();
+  expect(kindsOf(problems)).toContain('warning repair-not-checked');
+  expect(adviceOf(problems)).not.toContain('broker replace');
+});
+
+test('an empty disk is forgotten as soon as the node has its volume again', async () => {
+  const world = await running('   ', { 'cluster.repair': 'off' });
+  const { cluster } = world;
+  await cluster.stop(3);
+  const volume = cluster.node(3).machine.disk.state.clone();
+  cluster.wipe(3);
+  world.boot(3).catch(() => {});
+  await cluster.pass(5_000);
+  cluster.crash(3);
+  cluster.add(3, volume);
+  await world.start(3);
+  expect(kindsOf(await world.problems())).not.toContain('warning repair-needed');
+});

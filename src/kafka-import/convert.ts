@@ -1,6 +1,6 @@
 import { gaps } from '../backup/restore/history.ts';
 import { restoredBatch } from '../backup/restore/restored-batches.ts';
-import type { BatchView } from '../records/batch-view.ts';
+import { BatchField, type BatchView } from '../records/batch-view.ts';
 import { readControlRecord } from '../records/control-batch.ts';
 import type { Fetched } from './source/read-logs.ts';
 
@@ -12,6 +12,21 @@ export interface Converted {
   readonly bytes: Uint8Array;
   readonly to: number;
 }
+
+/** Kafka takes any 64 bits for a timestamp, and Varve 53. */
+export class TimestampError extends Error {
+  readonly batch: BatchView;
+
+  constructor(batch: BatchView) {
+    super('a timestamp is beyond 2^53');
+    this.batch = batch;
+  }
+}
+
+const hasStorableTimes = (batch: BatchView): boolean =>
+  [BatchField.baseTimestamp, BatchField.maxTimestamp].every(
+    (field) => !Number.isNaN(batch.int64Field(field)),
+  );
 
 /**
  * The batches that continue a copy from `from` on, without a gap and without producers. Aborted
@@ -29,6 +44,7 @@ export function convert({ batches, aborted }: Fetched, from: number): Converted[
     if (batch.isControl && readControlRecord(batch)?.type === 'abort') aborting.delete(producerId);
     const isAborted = batch.isTransactional && !batch.isControl && aborting.has(producerId);
     if (isAborted || batch.recordCount === 0) continue;
+    if (!hasStorableTimes(batch)) throw new TimestampError(batch);
     // A marker is rebuilt at its last offset.
     const filler = emptyBatches(to, batch.isControl ? nextOffset - 1 : baseOffset);
     converted.push(...filler, {

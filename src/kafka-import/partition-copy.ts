@@ -3,7 +3,7 @@ import { BackupError } from '../backup/errors.ts';
 import { appendPaced, type ClosedTopic, joined, spanOf } from '../backup/restore/fill-partition.ts';
 import { VarveError } from '../client/errors.ts';
 import { partitionName } from '../model/ids.ts';
-import { type Converted, convert, emptyBatches, hasHoles } from './convert.ts';
+import { type Converted, convert, emptyBatches, hasHoles, TimestampError } from './convert.ts';
 import type { KafkaPartition } from './source/kafka.ts';
 import { copyAnew, type Fetched, type Reader, type Span } from './source/read-logs.ts';
 
@@ -82,7 +82,7 @@ export class PartitionCopy implements Reader {
     if (hasHoles(batches, this.offset)) this.#noteUnseen();
     const { leaderEpoch } = batches.at(-1)!;
     this.lastEpoch = -1;
-    if (await this.#append(convert(fetched, this.end))) this.lastEpoch = leaderEpoch;
+    if (await this.#append(this.#convert(fetched))) this.lastEpoch = leaderEpoch;
   }
 
   /** Ends a pass: the copy gets Kafka's log start, and is safe. */
@@ -105,6 +105,18 @@ export class PartitionCopy implements Reader {
     const [{ target }, { partition }] = [this, this.place];
     const { startOffset } = await spanOf(this.#cluster, target, partition);
     this.#start = Math.max(this.#start, startOffset);
+  }
+
+  #convert(fetched: Fetched): Converted[] {
+    try {
+      return convert(fetched, this.end);
+    } catch (error) {
+      if (!(error instanceof TimestampError)) throw error;
+      const { baseOffset, nextOffset } = error.batch;
+      throw new BackupError(
+        `the batch at offset ${baseOffset} of ${partitionName(this.place)} has a timestamp beyond 2^53 ms, which Varve cannot store; its producer may write nanoseconds. Fix that producer. Then delete the records before offset ${nextOffset} in Kafka, or rewrite the topic with valid timestamps, or leave it out`,
+      );
+    }
   }
 
   /** The copy has passed offsets whose records this run has not seen. */

@@ -109,7 +109,7 @@ test('health names a node that alone refuses its peers, whichever node is asked'
     };
     await expect
       .poll(async () => (await problems()).map(({ kind }) => kind), { timeout: 30_000 })
-      .toEqual(['handshake-failed', 'broker-down']);
+      .toEqual(['handshake-failed', 'no-voter-to-spare', 'broker-down']);
     expect((await problems()).filter(({ nextStep }) => /\bstart\b/.test(nextStep))).toEqual([]);
   }
 });

@@ -32,6 +32,7 @@ test('what a cluster lacks without one of its brokers is told everywhere', async
       /^critical: no leader for one-(\d); start node 3; .*elect one \1 --unclean/,
     ),
     'error: not all replicas of three-0 are in sync; start node 3; stop no other node',
+    expect.stringMatching(/^error: only 2 of 3 voters/),
     expect.stringMatching(/^warning: node 3 is out of service/),
     expect.stringMatching(/^warning: a single copy/),
     'varve: of 4 partitions are 1 offline, 1 below-minimum, 2 under-replicated',

@@ -1,12 +1,23 @@
 import type { Cluster } from '../../backup/cluster.ts';
+import { Transfer } from '../../backup/transfer.ts';
 import { isActive, type MetadataImage } from '../../metadata/image.ts';
 import { partitionName } from '../../model/ids.ts';
-import type { Kafka, KafkaTopic } from '../source/kafka.ts';
+import type { Kafka, KafkaPartition, KafkaTopic } from '../source/kafka.ts';
+import {
+  atLeaders,
+  type Fetched,
+  listSpans,
+  type Reader,
+  read,
+  type Span,
+} from '../source/read-logs.ts';
 
 /** A node keeps the rest of its disk as a reserve. */
 const USABLE_SHARE = 0.95;
+/** Each sample is a read of Kafka's remote store. */
+const SAMPLED_PARTITIONS = 4;
 
-/** The bytes of each topic in Kafka. Empty if the user lacks Describe on the cluster. */
+/** The bytes of each topic on Kafka's disks. Empty if the user lacks Describe on the cluster. */
 export async function readSizes(
   kafka: Kafka,
   topics: readonly KafkaTopic[],
@@ -27,6 +38,54 @@ export async function readSizes(
   const bytesOf = ({ partitions }: KafkaTopic): number =>
     partitions.reduce((sum, each) => sum + (sizes.get(partitionName(each)) ?? 0), 0);
   return new Map(sizes.size === 0 ? [] : topics.map((topic) => [topic.name, bytesOf(topic)]));
+}
+
+/**
+ * Kafka does not tell how much a topic has in its remote store. So this takes the first batches of
+ * the longest partitions for typical of all offsets.
+ */
+export async function estimateSize(kafka: Kafka, { partitions }: KafkaTopic): Promise<number> {
+  const samples: Sample[] = [];
+  await atLeaders(
+    kafka,
+    partitions.map((place) => ({ place })),
+    async (ask, led) => {
+      const places = led.map(({ place }) => place);
+      const spans = await listSpans(ask, places);
+      samples.push(...places.map((place, at) => new Sample(place, spans[at]!)));
+    },
+  );
+  const longest = samples.toSorted((a, b) => b.length - a.length).slice(0, SAMPLED_PARTITIONS);
+  await atLeaders(kafka, longest, (ask, led) => read(kafka, ask, led, new Transfer(kafka.env)));
+  const sum = (of: (sample: Sample) => number): number =>
+    samples.reduce((total, each) => total + of(each), 0);
+  const bytesPerOffset = sum(({ bytes }) => bytes) / (sum(({ offsets }) => offsets) || 1);
+  return Math.round(bytesPerOffset * sum(({ length }) => length));
+}
+
+/** Takes one response at the start of a partition. */
+class Sample implements Reader {
+  readonly place: KafkaPartition;
+  readonly length: number;
+  readonly to: number;
+  readonly lastEpoch = -1;
+  offset: number;
+  bytes = 0;
+  offsets = 0;
+
+  constructor(place: KafkaPartition, { start, stable, end }: Span) {
+    this.place = place;
+    this.length = end - start;
+    this.offset = start;
+    this.to = stable;
+  }
+
+  take({ batches }: Fetched): Promise<void> {
+    this.bytes = batches.reduce((sum, { sizeInBytes }) => sum + sizeInBytes, 0);
+    this.offsets = batches.at(-1)!.nextOffset - batches[0]!.baseOffset;
+    this.offset = this.to;
+    return Promise.resolve();
+  }
 }
 
 /**

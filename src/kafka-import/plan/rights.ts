@@ -1,5 +1,6 @@
 import { grantsOf } from '../../apply/print-file.ts';
-import { fromKafkaAcl } from '../../kafka/acls.ts';
+import { checkAcl } from '../../controller/access/acls.ts';
+import { fromKafkaAcl, type KafkaAcl } from '../../kafka/acls.ts';
 import { type Acl, aclText, OPERATIONS_ON } from '../../model/acl.ts';
 import { Errors } from '../../model/errors.ts';
 import { grantOf } from '../../model/grants.ts';
@@ -7,11 +8,18 @@ import { check } from '../source/errors.ts';
 import type { Kafka } from '../source/kafka.ts';
 
 const ANY = 1;
+/** Kafka's numbers for what Varve does not have. */
+const RESOURCES: Record<number, string> = { 6: 'delegation-token', 7: 'user' };
+const OPERATIONS: Record<number, string> = {
+  13: 'CreateTokens',
+  14: 'DescribeTokens',
+  15: 'TwoPhaseCommit',
+};
 
 export interface Rights {
   /** The section `acls` of a file for `varve apply`. */
   readonly grants: readonly object[];
-  /** The ACLs that such a file cannot have. */
+  /** The ACLs that such a file cannot have, each with the reason. */
   readonly leftOut: readonly string[];
 }
 
@@ -29,11 +37,14 @@ export async function readRights(kafka: Kafka): Promise<Rights | undefined> {
   if (response.errorCode === Errors.CLUSTER_AUTHORIZATION_FAILED.code) return undefined;
   if (response.errorCode !== Errors.SECURITY_DISABLED.code) check(response, 'list its ACLs');
   const acls = response.resources.flatMap(({ acls, ...resource }) =>
-    acls.map((acl) => fromKafkaAcl({ ...resource, ...acl }) as Acl),
+    acls.map((acl) => inWords({ ...resource, ...acl })),
   );
   return {
-    grants: grantsOf(acls.filter(canMove)),
-    leftOut: acls.filter((acl) => !canMove(acl)).map(aclText),
+    grants: grantsOf(acls.filter((acl) => obstacleOf(acl) === undefined)),
+    leftOut: acls.flatMap((acl) => {
+      const obstacle = obstacleOf(acl);
+      return obstacle === undefined ? [] : `${aclText(acl)}: ${obstacle}`;
+    }),
   };
 }
 
@@ -41,9 +52,18 @@ export async function readRights(kafka: Kafka): Promise<Rights | undefined> {
 export const isProtected = (rights: Rights | undefined): boolean =>
   rights === undefined || rights.grants.length + rights.leftOut.length > 0;
 
-const canMove = (acl: Acl): boolean =>
-  acl.principal.startsWith('User:') &&
-  (acl.operation === 'All'
-    ? acl.resource in OPERATIONS_ON
-    : OPERATIONS_ON[acl.resource]?.includes(acl.operation)) === true &&
-  grantOf(acl) !== undefined;
+function inWords(given: KafkaAcl): Acl {
+  const acl = fromKafkaAcl(given);
+  const resource = RESOURCES[given.resourceType] ?? acl.resource;
+  return { ...acl, resource, operation: OPERATIONS[given.operation] ?? acl.operation } as Acl;
+}
+
+/** Why `varve apply` would refuse an ACL, and with it the whole file. */
+function obstacleOf(acl: Acl): string | undefined {
+  const operations = OPERATIONS_ON[acl.resource];
+  if (operations === undefined) return 'Varve has no such resource';
+  if (acl.operation !== 'All' && !operations.includes(acl.operation))
+    return 'Varve has no such operation there';
+  if (grantOf(acl) === undefined) return 'its name would be read as another pattern';
+  return checkAcl(acl)?.detail;
+}

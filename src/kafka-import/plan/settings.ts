@@ -1,15 +1,15 @@
 import { configRules } from '../../apply/resources.ts';
 import { BackupError } from '../../backup/errors.ts';
-import { partsOf } from '../../client/cluster/leader-calls.ts';
-import type { Responses } from '../source/calls.ts';
-import { check } from '../source/errors.ts';
+import { configOf, describeConfigs, type Entry, isCompacted } from '../source/configs.ts';
 import type { Kafka } from '../source/kafka.ts';
 
-type Entry = Responses['describeConfigs']['results'][number]['configs'][number];
 export type Configs = Readonly<Record<string, string>>;
 
-const TOPIC_RESOURCE = 2;
 const SET_ON_TOPIC = 1;
+
+const TIMESTAMP_LIMITS = ['message.timestamp.before.max.ms', 'message.timestamp.after.max.ms'];
+const COMMON_LIMIT = 'message.timestamp.difference.max.ms';
+const NO_LIMIT = `${2n ** 63n - 1n}`;
 
 /** They decide which records a topic takes and keeps, so they move also if they are defaults. */
 const IN_FORCE = [
@@ -21,8 +21,7 @@ const IN_FORCE = [
   'max.compaction.lag.ms',
   'max.message.bytes',
   'message.timestamp.type',
-  'message.timestamp.before.max.ms',
-  'message.timestamp.after.max.ms',
+  ...TIMESTAMP_LIMITS,
   'compression.type',
 ];
 
@@ -45,6 +44,8 @@ export interface Settings {
   }[];
   /** Kafka's `delete.retention.ms`; undefined if the topic is not compacted there. */
   readonly tombstoneMs: number | undefined;
+  /** Kafka may have records of the topic only in its remote store. */
+  readonly isTiered: boolean;
 }
 
 /** @param given the operator's settings, which win */
@@ -53,30 +54,28 @@ export async function readSettings(
   names: readonly string[],
   given: Configs,
 ): Promise<Map<string, Settings>> {
-  const all = new Map<string, Settings>();
-  for (const some of partsOf(names)) {
-    const { results } = await kafka.anywhere('describeConfigs', {
-      resources: some.map((resourceName) => ({
-        resourceType: TOPIC_RESOURCE,
-        resourceName,
-        configurationKeys: null,
-      })),
-    });
-    for (const name of some) {
-      const result = results.find(({ resourceName }) => resourceName === name);
-      if (result === undefined)
-        throw new BackupError(`Kafka does not tell the settings of ${name}`);
-      check(result, `tell the settings of ${name}`);
-      all.set(name, settingsOf(name, result.configs, given));
-    }
-  }
-  return all;
+  const all = await describeConfigs(kafka, names);
+  return new Map(Array.from(all, ([name, entries]) => [name, settingsOf(name, entries, given)]));
+}
+
+/**
+ * Kafka up to 3.5 has one limit on timestamps for both directions. From 3.6 to 3.9 that one holds
+ * wherever the newer ones set none.
+ */
+function withTimestampLimits(entries: readonly Entry[]): readonly Entry[] {
+  const common = entries.find(({ name }) => name === COMMON_LIMIT);
+  if (common === undefined) return entries;
+  const unset = TIMESTAMP_LIMITS.filter((key) => (configOf(entries, key) ?? NO_LIMIT) === NO_LIMIT);
+  return [
+    ...entries.filter(({ name }) => name !== COMMON_LIMIT && !unset.includes(name)),
+    ...unset.map((name) => ({ ...common, name })),
+  ];
 }
 
 export function settingsOf(topic: string, entries: readonly Entry[], given: Configs): Settings {
   const configs: Record<string, string> = {};
   const leftOut: Settings['leftOut'][number][] = [];
-  for (const { name: key, value, configSource } of entries) {
+  for (const { name: key, value, configSource } of withTimestampLimits(entries)) {
     const isInForce = IN_FORCE.includes(key);
     if (
       value === null ||
@@ -98,15 +97,16 @@ export function settingsOf(topic: string, entries: readonly Entry[], given: Conf
   }
   const own = configRules.normalize(given);
   if ('detail' in own) throw new BackupError(`--config ${own.detail}`);
-  const inKafka = (key: string): string => entries.find(({ name }) => name === key)?.value ?? '';
-  const isCompacted = inKafka('cleanup.policy').includes('compact');
-  if (!isCompacted && own.get('cleanup.policy')?.includes('compact'))
+  if (!isCompacted(entries) && own.get('cleanup.policy')?.includes('compact'))
     throw new BackupError(
       `topic ${topic} is not compacted in Kafka, so a compacted copy cannot be verified; change its cleanup.policy after the import`,
     );
   return {
     configs: { ...configs, ...Object.fromEntries(own) },
     leftOut,
-    tombstoneMs: isCompacted ? Number(inKafka('delete.retention.ms')) : undefined,
+    tombstoneMs: isCompacted(entries)
+      ? Number(configOf(entries, 'delete.retention.ms') ?? 0)
+      : undefined,
+    isTiered: configOf(entries, 'remote.storage.enable') === 'true',
   };
 }

@@ -15,6 +15,7 @@ const KNOWN = [
   ...under('ssl.truststore', 'type location password certificates'),
   ...under('ssl.keystore', 'type location password key certificate.chain'),
 ];
+const OF_CONNECTION = [...KNOWN, 'bootstrap.servers', 'client.id'];
 const KNOWN_GROUPS = /^sasl\.(?:kerberos|oauthbearer|login\.(?:refresh|retry|connect|read))\./;
 
 const NODE_TLS = 'Varve uses TLS 1.2 or 1.3 of Node.js with its ciphers; remove the setting';
@@ -40,6 +41,10 @@ export function unusedSettings(properties: ReadonlyMap<string, Property>): strin
       if (/^(?:true)?$/.test(value.trim())) return [];
       return [`${key} (line ${line}) is ignored: ${IGNORED.get(key)}`];
     }
+    // As in the files of Connect, MirrorMaker and Spring. The prefix may be a part of a password.
+    const plain = OF_CONNECTION.find((each) => key.endsWith(`.${each}`));
+    if (plain !== undefined && !key.includes('schema.registry.'))
+      return [`line ${line} of the properties is ignored, as its key has a prefix; write ${plain}`];
     if (!/^(?:ssl|sasl|security)[._-]/i.test(key)) return [];
     const nearest = nearestKey(key.toLowerCase(), [...KNOWN, ...IGNORED.keys()]);
     const hint = nearest === undefined ? 'check its spelling' : `did you mean ${nearest}?`;

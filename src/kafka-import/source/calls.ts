@@ -53,6 +53,7 @@ type OfTopics<Partition> = {
 
 export type FetchedPartition = Outcome<{
   partitionIndex: number;
+  lastStableOffset: number;
   divergingEpoch: { endOffset: number } | null;
   abortedTransactions: { producerId: number; firstOffset: number }[] | null;
   records: [Uint8Array?] | null;

@@ -28,3 +28,12 @@ export function check({ errorCode, errorMessage }: Outcome, what: string): void 
   const text = `Kafka refuses to ${what}: ${name}${advice}`;
   throw error.retriable || MOVED.includes(error) ? new StaleError(text) : new BackupError(text);
 }
+
+/** Kafka has no code of its own for a remote store that fails or is too busy, and its clients try again. */
+export function checkRead(outcome: Outcome, partition: string): void {
+  if (outcome.errorCode === Errors.UNKNOWN_SERVER_ERROR.code)
+    throw new StaleError(
+      `Kafka fails to read ${partition}, perhaps from its remote store; the log of the leader says why`,
+    );
+  check(outcome, `read ${partition}`);
+}

@@ -1,5 +1,6 @@
 import { isPassing, StaleError } from '../../backup/cluster.ts';
 import { BackupError } from '../../backup/errors.ts';
+import { gaps } from '../../backup/restore/history.ts';
 import type { Transfer } from '../../backup/transfer.ts';
 import { CorruptError } from '../../codec/reader.ts';
 import { delay } from '../../env/abortable.ts';
@@ -8,7 +9,8 @@ import { idBytes, idText } from '../../kafka/topics.ts';
 import { partitionName, type TopicId } from '../../model/ids.ts';
 import { BatchView, batchSizeAt, UnsupportedMagicError } from '../../records/batch-view.ts';
 import type { Ask, FetchedPartition } from './calls.ts';
-import { check } from './errors.ts';
+import { describeConfigs, isCompacted } from './configs.ts';
+import { check, checkRead } from './errors.ts';
 import type { Kafka, KafkaPartition } from './kafka.ts';
 
 /** For the fetches of all leaders together, which bounds the memory. */
@@ -17,6 +19,14 @@ const FETCH_BYTES = 8 * 1024 * 1024;
 const PARTITION_BYTES = 4 * 1024 * 1024;
 const PARTITIONS_AT_A_TIME = 16;
 const MAX_THROTTLE_MS = 30_000;
+/**
+ * A fetch that asks for no minimum of bytes waits only for the remote store. Kafka up to 3.7
+ * interrupts that read when the wait ends, which can leave the partition's remote index unusable for
+ * all readers. So the wait must outlast the read, even if this client has given up on it.
+ */
+const ANY_RECORDS = { minBytes: 0, maxWaitMs: 300_000 };
+/** An empty response to this shows that the broker has looked, and found nothing. */
+const NEXT_RECORDS = { minBytes: 1, maxWaitMs: 500 };
 const [EARLIEST, LATEST] = [-2, -1];
 const [READ_UNCOMMITTED, READ_COMMITTED] = [0, 1];
 
@@ -107,17 +117,17 @@ export async function listSpans(ask: Ask, places: readonly KafkaPartition[]): Pr
  * @param forMs after so long it begins no other fetch
  */
 export async function read(
-  { env, signal, brokerIds }: Kafka,
+  kafka: Kafka,
   ask: Ask,
   readers: readonly Reader[],
   transfer: Transfer,
   forMs: number = Infinity,
 ): Promise<void> {
+  const { env, signal, brokerIds } = kafka;
   const endMs = env.clock.monotonicMs() + forMs;
   const maxBytes = Math.ceil(
     Math.min(FETCH_BYTES, Math.min(ALL_BYTES, transfer.bytesPerSecond) / brokerIds.length),
   );
-  const keyOf = (topicId: string, partition: number): string => `${topicId} ${partition}`;
   // Kafka fills a response in the order of the request, so a reader that was served goes last.
   const waiting = new Map(
     readers
@@ -126,17 +136,12 @@ export async function read(
       .map((each) => [keyOf(each.place.topicId, each.place.partition), each]),
   );
   while (waiting.size > 0 && env.clock.monotonicMs() < endMs) {
-    const response = await ask('fetch', {
+    const { results, throttleTimeMs } = await fetchFor(ask, [...waiting.values()], {
+      ...ANY_RECORDS,
       maxBytes,
-      isolationLevel: READ_COMMITTED,
-      topics: [...waiting.values()].map(positionOf),
     });
-    check(response, 'send records');
-    const results = response.responses.flatMap(({ topicId, partitions }) =>
-      partitions.map((each) => [keyOf(idText(topicId), each.partitionIndex), each] as const),
-    );
     let [bytes, hasMoved] = [0, false];
-    await forAll(new Map(results), PARTITIONS_AT_A_TIME, async ([key, result]) => {
+    await forAll(results, PARTITIONS_AT_A_TIME, async ([key, result]) => {
       const reader = waiting.get(key);
       if (reader === undefined || !(await serve(reader, result))) return;
       [bytes, hasMoved] = [bytes + result.records![0]!.length, true];
@@ -144,13 +149,57 @@ export async function read(
       if (reader.offset < reader.to) waiting.set(key, reader);
     });
     await transfer.moved(bytes, signal);
-    if (response.throttleTimeMs > 0)
-      await delay(Math.min(response.throttleTimeMs, MAX_THROTTLE_MS), env.timers, signal);
+    if (throttleTimeMs > 0)
+      await delay(Math.min(throttleTimeMs, MAX_THROTTLE_MS), env.timers, signal);
     else if (!hasMoved) {
-      const { place, offset } = waiting.values().next().value!;
-      throw new StaleError(`Kafka sends no records of ${partitionName(place)} at offset ${offset}`);
+      await skipLastGaps(kafka, ask, [...waiting.values()]);
+      const stuck = waiting.values().find(({ offset, to }) => offset < to);
+      if (stuck === undefined) return;
+      throw new StaleError(
+        `Kafka sends no records of ${partitionName(stuck.place)} at offset ${stuck.offset}`,
+      );
     }
   }
+}
+
+const keyOf = (topicId: string, partition: number): string => `${topicId} ${partition}`;
+
+async function fetchFor(ask: Ask, readers: readonly Reader[], limits: object) {
+  const response = await ask('fetch', {
+    ...limits,
+    isolationLevel: READ_COMMITTED,
+    topics: readers.map(positionOf),
+  });
+  check(response, 'send records');
+  const results = response.responses.flatMap(({ topicId, partitions }) =>
+    partitions.map((each) => [keyOf(idText(topicId), each.partitionIndex), each] as const),
+  );
+  return { results: new Map(results), throttleTimeMs: response.throttleTimeMs };
+}
+
+/**
+ * Up to Kafka 3.9, compaction can remove the last batches of a log, and a fetch in that gap gets
+ * nothing. It also gets nothing if the response is full or throttled, or the remote store is late.
+ * So only a wholly empty response for compacted topics, which are never tiered, proves a gap.
+ */
+async function skipLastGaps(kafka: Kafka, ask: Ask, readers: readonly Reader[]): Promise<void> {
+  const topics = new Set(readers.map(({ place }) => place.topic));
+  const configs = await describeConfigs(kafka, [...topics]);
+  const compacted = readers.filter(({ place }) => isCompacted(configs.get(place.topic)!));
+  if (compacted.length === 0) return;
+  const { results, throttleTimeMs } = await fetchFor(ask, compacted, {
+    ...NEXT_RECORDS,
+    maxBytes: 1,
+  });
+  if (throttleTimeMs > 0 || results.values().some(({ records }) => records?.[0]?.length)) return;
+  await forAll(compacted, PARTITIONS_AT_A_TIME, async (reader) => {
+    const result = results.get(keyOf(reader.place.topicId, reader.place.partition));
+    if (result === undefined) return;
+    // It throws the error or the divergence that the result may have instead of records.
+    await serve(reader, result);
+    const batches = gaps(reader.offset, Math.min(reader.to, result.lastStableOffset));
+    if (batches.length > 0) await reader.take({ batches, aborted: [] });
+  });
 }
 
 const positionOf = ({ place, offset, lastEpoch }: Reader): object => ({
@@ -170,7 +219,7 @@ const positionOf = ({ place, offset, lastEpoch }: Reader): object => ({
 async function serve(reader: Reader, result: FetchedPartition): Promise<boolean> {
   const { place, offset } = reader;
   const name = partitionName(place);
-  check(result, `read ${name}`);
+  checkRead(result, name);
   if (result.divergingEpoch !== null)
     throw copyAnew(
       place.topic,

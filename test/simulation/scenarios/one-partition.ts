@@ -82,7 +82,11 @@ export async function written({ voters = [4], configs = {} } = {}) {
       await settle();
       return error?.code;
     },
-    problems: async () => (await cluster.run(admin.checkHealth())).problems,
+    /** Without the warning about the single voter. */
+    problems: async () =>
+      (await cluster.run(admin.checkHealth())).problems.filter(
+        ({ kind }) => kind !== 'voters-too-few',
+      ),
   };
   await world.send('first');
   return world;

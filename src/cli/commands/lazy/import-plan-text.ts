@@ -8,11 +8,11 @@ export function importPlanText(plan: Plan): string {
   const { topics, topicsLeftOut, groups, groupsLeftOut, rights, disks } = plan;
   const table = formatColumns(
     ['TOPIC', 'PARTITIONS', 'REPLICAS', 'SIZE', 'CLEANUP', 'RETENTION-MS', 'COPY'],
-    topics.map(({ name, partitionCount, replicationFactor, bytes, configs, isBegun }) => [
+    topics.map(({ name, partitionCount, replicationFactor, bytes, isTiered, configs, isBegun }) => [
       name,
       `${partitionCount}`,
       `${replicationFactor}`,
-      bytes === undefined ? '?' : formatBytes(bytes),
+      bytes === undefined ? '?' : `${isTiered ? '~' : ''}${formatBytes(bytes)}`,
       configs['cleanup.policy'] ?? '',
       configs['retention.ms'] ?? '',
       isBegun ? 'goes on' : 'new',

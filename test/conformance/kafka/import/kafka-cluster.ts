@@ -8,6 +8,8 @@ interface Options {
   /** Of another version than the bench's. */
   readonly jars?: string;
   readonly deadlineMs?: number;
+  /** More lines of the brokers' settings. */
+  readonly properties?: readonly string[];
 }
 
 export const kafka3Jars = (): Promise<string> =>
@@ -17,7 +19,7 @@ export const kafka3Jars = (): Promise<string> =>
 export async function startKafkaCluster(
   workspace: Workspace,
   ids: readonly number[],
-  { jars, deadlineMs = 30 * 60_000 }: Options = {},
+  { jars, deadlineMs = 30 * 60_000, properties = [] }: Options = {},
 ) {
   const kafka = new Kafka(workspace);
   for (const line of [
@@ -28,6 +30,7 @@ export async function startKafkaCluster(
     'auto.create.topics.enable=false',
     'log.cleaner.backoff.ms=200',
     'log.cleaner.dedupe.buffer.size=4000000',
+    ...properties,
   ])
     kafka.withProperty(line);
   await kafka.prepare(jars === undefined ? undefined : { classPath: [jars] });
@@ -49,6 +52,7 @@ export async function startKafkaCluster(
   await Promise.all(ids.map(start));
   return {
     ids,
+    dataFolders: places.map(({ folder }) => join(folder, 'data')),
     address: ports.map((port) => `127.0.0.1:${port}`).join(),
     start,
     async kill(id: number) {

@@ -2,6 +2,7 @@ import { type Result, runSuite } from '../../check.ts';
 import { kafka3Jars, startKafkaCluster } from './kafka-cluster.ts';
 import { moveUnderLoad } from './move.ts';
 import { addUsers, securedChecks, startSecuredKafka } from './secured.ts';
+import { startTieredKafka, tieredChecks } from './tiered.ts';
 import { loseRecordsInKafka } from './unclean-election.ts';
 import { startWorld } from './world.ts';
 
@@ -26,6 +27,12 @@ export const fromKafka3 = {
   checks: { [MOVE]: (world) => moveUnderLoad(world, ['classic']) },
 };
 
+export const fromTieredKafka = {
+  name: 'import from Kafka 3.7 with tiered storage',
+  prepare: () => startWorld([1], startTieredKafka),
+  checks: tieredChecks,
+};
+
 export const withLogins = {
   name: 'import with logins',
   prepare: () => startWorld([1], startSecuredKafka),
@@ -35,7 +42,7 @@ export const withLogins = {
 /** `varve kafka import` against Apache Kafka. Each part has clusters of its own. */
 export async function runKafkaImport(folder: string): Promise<Result[]> {
   const results: Result[] = [];
-  for (const suite of [fromThreeBrokers, fromKafka3, withLogins])
+  for (const suite of [fromThreeBrokers, fromKafka3, fromTieredKafka, withLogins])
     results.push(...(await runSuite(suite, folder)));
   return results;
 }

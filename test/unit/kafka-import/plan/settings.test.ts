@@ -23,6 +23,7 @@ test("Kafka's defaults move only where they decide which records a topic keeps",
     },
     leftOut: [],
     tombstoneMs: 5,
+    isTiered: false,
   });
 });
 
@@ -46,4 +47,20 @@ test('a retention that Varve cannot have is refused', () => {
   expect(() => settingsOf('t', [usual('cleanup.policy', 'shred')], {})).toThrow(
     /topic t: .*--config/,
   );
+});
+
+const [NONE, ANY] = ['9223372036854775807', Number.MAX_SAFE_INTEGER];
+const [BEFORE, AFTER, BOTH] = ['before', 'after', 'difference'].map(
+  (word) => `message.timestamp.${word}.max.ms`,
+);
+
+test.each([
+  ['3.5 by default', [usual(BOTH, NONE)], [ANY, ANY]],
+  ['3.5 with a limit', [own(BOTH, '7')], [7, 7]],
+  ['3.6 with both kinds', [own(BOTH, '7'), usual(BEFORE, NONE), own(AFTER, '3')], [7, 3]],
+  ['4.0', [usual(BEFORE, NONE), usual(AFTER, '3600000')], [ANY, 3_600_000]],
+])('the copy has the limits on timestamps of Kafka %s', (_, entries, limits) => {
+  const { configs, leftOut } = settingsOf('t', entries, {});
+  const found = [BEFORE, AFTER].map((key) => Math.min(ANY, Number(configs[key])));
+  expect([found, leftOut]).toEqual([limits, []]);
 });

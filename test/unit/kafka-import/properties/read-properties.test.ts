@@ -158,6 +158,8 @@ test.each([
   ['security.protocol=SSL\nssl.key.passwordsecret', 'line 2'],
   ['security.protocl=secret', 'did you mean security.protocol?'],
   ['security.protocol=SSL\nssl.cipher.suites=secret', 'ssl.cipher.suites (line 2) is ignored'],
+  ['consumer.security.protocol=secret', 'has a prefix; write security.protocol'],
+  ['secret.sasl.jaas.config=secret', 'line 1'],
   ['sasl.password=secret', 'security.protocol is PLAINTEXT'],
   [plain(`username=a password="\${file:secret}";`), 'taken literally'],
 ])('%j is warned of without a secret', async (text, message) => {

@@ -9,6 +9,7 @@ import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.*;
 import org.apache.kafka.common.acl.*;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.resource.*;
 import org.apache.kafka.common.serialization.*;
 
@@ -17,6 +18,7 @@ public class Clients {
   static final ObjectMapper JSON = new ObjectMapper();
   static final Map<String, Admin> admins = new HashMap<>();
   static Traffic traffic;
+  static KafkaProducer<String, String> open;
 
   public static void main(String[] args) throws Exception {
     var input = new BufferedReader(new InputStreamReader(System.in));
@@ -42,6 +44,27 @@ public class Clients {
         Map<Integer, List<Integer>> replicas = new HashMap<>();
         for (JsonNode each : order.get("replicas")) replicas.put(replicas.size(), List.of(JSON.convertValue(each, Integer[].class)));
         admin.createTopics(List.of(new NewTopic(topic, replicas).configs(texts(order.path("configs"))))).all().get();
+      }
+      case "configure" -> {
+        List<AlterConfigOp> changes = new ArrayList<>();
+        texts(order.path("configs")).forEach((key, value) -> changes.add(new AlterConfigOp(new ConfigEntry(key, value), AlterConfigOp.OpType.SET)));
+        admin.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.TOPIC, topic), changes)).all().get();
+      }
+      case "sendOne" -> {
+        try (var producer = producer(server, Map.of("enable.idempotence", "false"))) {
+          Long time = order.has("time") ? order.get("time").asLong() : null;
+          producer.send(new ProducerRecord<>(topic, 0, time, order.path("key").textValue(), "one")).get();
+        }
+      }
+      case "beginTransaction" -> {
+        open = producer(server, Map.of("transactional.id", "open", "transaction.timeout.ms", "600000"));
+        open.initTransactions();
+        open.beginTransaction();
+        open.send(new ProducerRecord<>(topic, 0, "open", "open")).get();
+      }
+      case "commitTransaction" -> {
+        open.commitTransaction();
+        open.close();
       }
       case "send" -> send(server, topic, order);
       case "trim" -> {
@@ -157,7 +180,7 @@ public class Clients {
     var settings = settings(server, more);
     settings.putIfAbsent("isolation.level", "read_committed");
     settings.put("enable.auto.commit", "false");
-    settings.put("fetch.max.wait.ms", "50");
+    settings.putIfAbsent("fetch.max.wait.ms", "50");
     return new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
   }
 

@@ -5,6 +5,7 @@ import type {
   Serializer,
 } from './api/serialization.ts';
 import type { StandardSchemaV1 } from './api/standard-schema.ts';
+import { differences } from './differences.ts';
 import { argumentError, VarveError } from './errors.ts';
 import { asBuffer } from './handed-bytes.ts';
 import { handled, isPromise } from './is-promise.ts';
@@ -37,11 +38,36 @@ export function json(schema?: StandardSchemaV1, options?: JsonOptions): Serializ
   return Object.assign({ '~standard': standard }, { [STORE]: store });
 }
 
-/** The serialization of a pipeline's input, for its output. */
-export const inherited = (serialization: Serialization): Serialization =>
-  isSchema(serialization) && Object(serialization)[STORE] === undefined
+/** The serialization of a pipeline's input, for its output. It must not drop a result's fields. */
+export function inherited(serialization: Serialization): Serialization {
+  if (typeof serialization === 'string' || isPlainJson(serialization)) return serialization;
+  if (isSerializer(Object(serialization)))
+    return readingBack(serialization as AsyncSerializer<unknown>);
+  return isSchema(serialization) && Object(serialization)[STORE] === undefined
     ? Object.assign({ '~standard': serialization['~standard'] }, { [STORE]: 'inherited' })
     : serialization;
+}
+
+function readingBack(serializer: AsyncSerializer<unknown>): AsyncSerializer<unknown> {
+  const then = <T, R>(value: T | Promise<T>, next: (value: T) => R | Promise<R>): R | Promise<R> =>
+    isPromise(value) ? Promise.resolve(value as Promise<T>).then(next) : next(value as T);
+  const checked = (value: unknown, bytes: Uint8Array, read: unknown): Uint8Array => {
+    const dropped = differences(value, read).find(({ is }) => is === undefined);
+    if (dropped === undefined) return bytes;
+    throw failure(
+      `the serializer of the pipeline's input drops value${dropped.place}; give \`output.value\``,
+    );
+  };
+  return {
+    deserialize: (bytes) => serializer.deserialize(bytes),
+    serialize: (value) =>
+      then(serializer.serialize(value), (bytes) =>
+        bytes instanceof Uint8Array
+          ? then(serializer.deserialize(asBuffer(bytes)), (read) => checked(value, bytes, read))
+          : bytes,
+      ),
+  };
+}
 
 export const isPlainJson = (serialization: Serialization): boolean =>
   serialization === 'json' || Object(serialization).serialize === serializeJson;

@@ -202,3 +202,23 @@ test('an output may refer to itself, and a schema that throws at JSON is named',
   const throwing = z.preprocess((date) => date.toISOString(), z.string());
   await expect(send(throwing, new Date())).rejects.toThrow('could not read the stored value back');
 });
+
+test.each([(value) => value, async (value) => value])(
+  "the serializer of a pipeline's input does not drop a field of a result",
+  async (give) => {
+    const { client, run, failure } = await keysWorld();
+    const value = {
+      serialize: ({ cents }) => give(Buffer.from(`${cents}`)),
+      deserialize: (bytes) => give({ cents: Number(bytes.toString()) }),
+    };
+    for (const name of ['in', 'out']) await run(client.admin().createTopic({ name }));
+    const records = [1, 2].map((cents) => ({ topic: 'in', key: 'k', value: { cents } }));
+    await run(client.producer({ value }).sendBatch(records));
+    const pipeline = client.pipeline({ group: 'g', topics: ['in'], value }, ({ value }, out) =>
+      out.send({ topic: 'out', value: value.cents === 1 ? { cents: 5 } : { ...value, tax: 1 } }),
+    );
+    expect((await failure(pipeline)).message).toContain('drops value.tax');
+    const results = client.consumer({ topics: ['out'], until: 'end', value });
+    expect(await run(Array.fromAsync(results))).toMatchObject([{ value: { cents: 5 } }]);
+  },
+);

@@ -52,7 +52,8 @@ export function jobMatcherOf(
   }));
   return (record, offset, isMarker) =>
     current(record, isMarker) ||
-    former.some(({ takes, end }) => offset < end && takes(record, isMarker));
+    // Workers still have what they made of the events of former filters.
+    former.some(({ takes, end }) => (offset < end || isMarker) && takes(record, isMarker));
 }
 
 /**

@@ -1,4 +1,9 @@
-import { type MetadataImage, metadataLevel, topicByName } from '../../metadata/image.ts';
+import {
+  isEventStore,
+  type MetadataImage,
+  metadataLevel,
+  topicByName,
+} from '../../metadata/image.ts';
 import type { FormerFilter } from '../../metadata/metadata-records.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
@@ -35,7 +40,7 @@ export function formerFiltersAfter(
   if (metadataLevel(image) < KEPT_JOBS_LEVEL) return [];
   const isLeftOut = (each: FormerFilter): boolean => !covers(filter, each.filter);
   const before = (queue.formerFilters ?? []).filter(isLeftOut);
-  const settle = settlerOf(queue, backlogs);
+  const settle = settlerOf(image, { ...queue, filter }, backlogs);
   if (older !== undefined) {
     const kept = before.flatMap(settle);
     const isTaken = (each: FormerFilter): boolean => !each.ends && covers(each.filter, older);
@@ -45,21 +50,37 @@ export function formerFiltersAfter(
   const ended = [...before, ...[{ filter: queue.filter }].filter(isLeftOut)];
   const after = ended
     .flatMap((each: FormerFilter) => (each.ends ? settle(each) : [{ ...each, ends: open }]))
-    .filter(({ ends }) => ends!.length > 0);
-  if (after.length <= Math.max(MAX_FORMER_FILTERS, before.length)) return after;
+    .filter((each) => hasJobs(each) || each.ends !== open);
+  if (after.filter(hasJobs).length <= Math.max(MAX_FORMER_FILTERS, before.filter(hasJobs).length)) {
+    const spent = after.filter((each) => !hasJobs(each));
+    const forgotten = spent.slice(0, -MAX_FORMER_FILTERS);
+    return after.filter((each) => !forgotten.includes(each));
+  }
   const detail = `queue ${queue.name} still has jobs of ${MAX_FORMER_FILTERS} earlier filters; let its workers finish the oldest before you narrow it again`;
   throw new ApiError(Errors.POLICY_VIOLATION, detail);
 }
 
 /** The former filters of a queue whose leaders all know its filter, and then told `backlogs`. */
-export const settledFilters = (queue: QueueImage, backlogs: readonly JobRange[]): FormerFilter[] =>
-  (queue.formerFilters ?? []).flatMap(settlerOf(queue, backlogs));
+export const settledFilters = (
+  image: MetadataImage,
+  queue: QueueImage,
+  backlogs: readonly JobRange[],
+): FormerFilter[] => (queue.formerFilters ?? []).flatMap(settlerOf(image, queue, backlogs));
 
-/** Closes the open ends of a former filter, and removes those that no job lies before. */
+const hasJobs = ({ ends }: FormerFilter): boolean => ends?.length !== 0;
+
+const onlyKeys = ({ keys }: QueueFilter): QueueFilter => ({ keys, headers: [] });
+
+/**
+ * Closes the open ends of a former filter, and removes those that no job lies before. On an event
+ * store, a filter with other keys stays without ends, as it still takes their erase markers.
+ */
 function settlerOf(
-  { topics }: QueueImage,
+  image: MetadataImage,
+  { topics, filter }: QueueImage,
   backlogs: readonly JobRange[],
 ): (former: FormerFilter) => FormerFilter[] {
+  const hasStore = topics.flatMap((name) => topicByName(image, name) ?? []).some(isEventStore);
   const ranges = new Map(backlogs.map((each) => [partitionName(each), each]));
   const settle = (end: End): End[] => {
     const { from = -1, to = OPEN_END } = ranges.get(partitionName(end)) ?? {};
@@ -69,7 +90,8 @@ function settlerOf(
   return (former) => {
     const ends = former.ends?.flatMap(settle);
     if (ends === undefined) return [former];
-    return ends.length > 0 ? [{ ...former, ends }] : [];
+    const takesMarkers = hasStore && !covers(onlyKeys(filter), onlyKeys(former.filter));
+    return ends.length > 0 || takesMarkers ? [{ ...former, ends }] : [];
   };
 }
 

@@ -111,7 +111,11 @@ test('an error that quotes an event leaves the disk with it, also while its job 
 });
 
 test('a marker passes a filter of headers, but not one of keys', async () => {
-  const world = await erasureWorld({ filter: { key: 'eu.*', headers: { type: 'paid' } } });
+  const world = await erasureWorld();
+  // That queue has had no filter, so it would go on to get all markers.
+  await world.run(world.admin.deleteQueue('q'));
+  const filter = { key: 'eu.*', headers: { type: 'paid' } };
+  await world.run(world.admin.createQueue('q', { topics: ['s'], filter }));
   for (const key of ['eu.1', 'us.1']) await world.append(key, 'x').then(() => world.erase(key));
   const keys = [];
   world.work((job) => keys.push(job.key));

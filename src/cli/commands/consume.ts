@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import { SHOWING_RECORDS } from '../../client/consumer/consumer-options.ts';
 import type { Client } from '../../client/main.ts';
 import { secondsMistake } from '../../codec/schedule-input.ts';
 import type { Timer } from '../../env/ports.ts';
@@ -124,6 +125,7 @@ async function copyRecords(
     topics: [partition === undefined ? topic : { topic, partition }],
     from: last === undefined ? clientPosition(from, context.env.clock.wallMs()) : { last },
     ...(untilEnd ? { until: 'end' as const } : {}),
+    ...SHOWING_RECORDS,
     ...(rack === undefined ? {} : { rack }),
     signal: context.signal,
   });

@@ -26,6 +26,7 @@ export interface ConsumerSettings {
   /** Empty for none. */
   readonly rack: string;
   readonly onOutOfRange: 'error' | 'earliest' | 'latest';
+  readonly needsTombstones: boolean;
   readonly checkCrcs: boolean;
   readonly maxDecompressedBytes: number;
   readonly requestTimeoutMs: number;
@@ -37,6 +38,10 @@ export const UNTIL_READABLE_END: { readonly until: 'end' } = Object.assign(
   { until: 'end' as const },
   { [endsAtTransaction]: true },
 );
+
+const showsRecords: unique symbol = Symbol('showsRecords');
+/** Options for a tool that shows the records as they are, and builds no state of them. */
+export const SHOWING_RECORDS: object = { [showsRecords]: true };
 
 const MIB = 1024 * 1024;
 
@@ -80,6 +85,7 @@ export function consumerSettings(
     readCommitted: isolation === 'read_committed',
     rack: text('rack', rack),
     onOutOfRange: oneOf('onOutOfRange', onOutOfRange, ['error', 'earliest', 'latest']),
+    needsTombstones: onOutOfRange === 'error' && !(showsRecords in options),
     checkCrcs,
     maxDecompressedBytes: wholeNumber('maxDecompressedBytes', maxDecompressedBytes, { min: 1 }),
     requestTimeoutMs: milliseconds('requestTimeoutMs', requestTimeoutMs, 1),

@@ -22,6 +22,7 @@ import type { LookupPartition, LookupPosition } from './offset-lookup.ts';
 import { PartitionReader, ReaderTable, type ReadRange } from './partition-reader.ts';
 import { PullIterator } from './pull-iterator.ts';
 import { RecordDecoder } from './record-decoder.ts';
+import { TombstoneCheck } from './tombstone-check.ts';
 
 /** Leaders that take longer are not waited for, if others have answered. */
 const MAX_WAIT_MS = 5_000;
@@ -59,6 +60,8 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   readonly #decoder: RecordDecoder<OutputOf<K>, OutputOf<V>>;
   readonly #readers: ReaderTable;
   readonly #paused = new Set<string>();
+  /** A replay watches its tombstones itself. */
+  readonly #tombstones: TombstoneCheck | undefined;
   readonly #stops: readonly (() => void)[];
   readonly #done = quietResolvers<void>();
   readonly #stopped = Promise.withResolvers<void>();
@@ -78,6 +81,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     this.#deps = deps;
     this.#readers = deps.readers ?? new ReaderTable();
     this.#signal = options.signal;
+    if (!deps.isReplay && this.#settings.needsTombstones) this.#tombstones = new TombstoneCheck();
     this.#decoder = new RecordDecoder(
       options,
       this.#settings.maxDecompressedBytes,
@@ -152,6 +156,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     reader.moveTo(found[0]!);
     reader.isPlaced = true;
     reader.unbrokenTo = reader.position;
+    this.#tombstones?.moved(reader, isOffset(position));
     this.#fetcher?.wake();
   }
 
@@ -253,7 +258,9 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     if (this.#fetcher === undefined) {
       const refusal = this.#refusalOfCopies();
       if (refusal) throw refusal;
-      this.#fetcher = new Fetcher(this.#settings, this.#env, this.#deps, this.#readers);
+      const checkResponse = this.#tombstones?.check.bind(this.#tombstones);
+      const deps = { ...this.#deps, checkResponse };
+      this.#fetcher = new Fetcher(this.#settings, this.#env, deps, this.#readers);
       if (this.#late.length > 0) void this.#placeLate(this.#fetcher);
     }
     if (this.#fetcher.isFinished) {
@@ -322,6 +329,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       ranges = await this.#findRanges(partitions, from, timeoutMs);
     }
     const readers = partitions.map((one, at) => this.#add(one, ranges[at]));
+    for (const reader of readers) this.#tombstones?.moved(reader, isOffset(from));
     this.#late = readers.filter(({ isPlaced }) => !isPlaced);
     // Records that are written meanwhile are not to be missed.
     this.#lateFrom = pinned(from, startMs);
@@ -424,6 +432,8 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     throw argumentError(`${nameOf(place)} is not among the partitions of this consumer`);
   }
 }
+
+const isOffset = (from: StartPosition): boolean => typeof from === 'object' && 'offset' in from;
 
 /** A position that counts from the end, with the end as it was at that time. */
 function pinned(from: LookupPosition, timestampMs: number): LookupPosition {

@@ -46,3 +46,12 @@ test('until the upgrade a cursor is one that 0.5.0 reads', async () => {
   await ask('send', { records: keyed(['a']) });
   expect(topicCursor.read((await ask('read')).cursor).offsets).toEqual([1]);
 });
+
+test('a consumer that resumes by an offset before a dropped tombstone fails', async () => {
+  const { root, run, failure, topic } = await afterCompaction();
+  const read = (more) => Array.fromAsync(root.consumer({ topics: [topic], until: 'end', ...more }));
+  expect((await failure(read({ from: { offset: 4 } }))).message).toMatch(/tombstones of c-0/);
+  expect(await run(read({ from: { offset: 4 }, onOutOfRange: 'earliest' }))).toHaveLength(2);
+  for (const from of ['earliest', { offset: 0 }]) expect(await run(read({ from }))).toHaveLength(5);
+  expect(await run(read({ from: { offset: 5 } }))).toHaveLength(2);
+});

@@ -2,6 +2,7 @@ import { hash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { Arrivals } from '../log/arrivals.ts';
 import type { TopicOrigin } from '../metadata/backups.ts';
+import type { Growth } from '../metadata/growths.ts';
 import type { TopicId } from '../model/ids.ts';
 import { DamageError } from '../object-store/store.ts';
 import { MismatchError } from './errors.ts';
@@ -112,6 +113,8 @@ export interface TopicBackup {
   /** The topic's own settings, over the defaults of its kind. */
   readonly configs: Readonly<Record<string, string>>;
   readonly origins: readonly TopicOrigin[];
+  /** Missing if it has none. */
+  readonly growths?: readonly Pick<Growth, 'ends'>[] | undefined;
   readonly partitions: readonly PartitionBackup[];
 }
 

@@ -73,6 +73,7 @@ import { WitnessWaits } from './replicas/witness-waits.ts';
 import { Schedules } from './schedules/schedules.ts';
 import { ShareGroups } from './share/share-groups.ts';
 import { ShareSessions } from './share/share-sessions.ts';
+import { GrowthEnds } from './topics/growth-ends.ts';
 import { TopicListeners } from './topics/topic-listeners.ts';
 import { TopicPurges } from './topics/topic-purges.ts';
 import { Transactions } from './transactions/transactions.ts';
@@ -355,8 +356,19 @@ export function makeServices(
     nodeId,
   });
   deps.logs.remote = tiers.remoteLogs;
+  const growthEnds = new GrowthEnds({ ...deps, replicas });
   const topicListeners: TopicListeners = new TopicListeners(
-    [groups, queues, deadLetters, deadLetterEraser, snapshotEraser, schedules, transactions, tiers],
+    [
+      groups,
+      queues,
+      deadLetters,
+      deadLetterEraser,
+      snapshotEraser,
+      schedules,
+      transactions,
+      tiers,
+      growthEnds,
+    ],
     deps,
   );
   return {

@@ -258,6 +258,7 @@ const describeTopic = (topic: TopicView): messages.TopicDescription => ({
   copyOf: topic.copyOf,
   compressionType: topic.compressionType,
   restore: topic.restore,
+  growths: topic.growths ?? [],
   partitions: topic.partitions.map((partition, index) => {
     const { inSync, offline, minInSync } = topic.healthOf(partition);
     const marks = topic.marks?.get(index);
@@ -304,4 +305,5 @@ const undescribed = (name: string, error: ErrorMessage): messages.TopicDescripti
   topicId: '',
   internal: false,
   partitions: [],
+  growths: [],
 });

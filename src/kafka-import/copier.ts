@@ -61,6 +61,7 @@ export class Copier {
         replicationFactor,
         configs,
         origins: [],
+        growths: [],
         leaderEpoch: 0,
       };
       const { topicId } = await cluster.retry(() =>

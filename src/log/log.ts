@@ -229,6 +229,11 @@ export class Log {
     return this.#state.producers.check(batch) !== null;
   }
 
+  isRepeat(batch: BatchView): boolean {
+    const verdict = batch.hasProducer ? this.#state.producers.check(batch) : null;
+    return verdict !== null && !('error' in verdict);
+  }
+
   hasProducer(id: ProducerId): boolean {
     return this.#state.producers.table.entry(id) !== undefined;
   }

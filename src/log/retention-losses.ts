@@ -46,7 +46,7 @@ export function retentionLoss(was: Kept, is: Kept): string | undefined {
       `will keep ${sizeText(is.keptBytes)} of each partition instead of ${was.keptBytes === NO_LIMIT ? 'any size' : sizeText(was.keptBytes)}`,
     is.isCompacted &&
       !was.isCompacted &&
-      'will keep only the newest record of each key, and refuse records without a key (if it has ever got more partitions, the keys that have moved keep their old values, which no tombstone deletes)',
+      'will keep only the newest record of each key, and refuse records without a key (if it has got more partitions in Kafka or below metadata.version 9, the keys that have moved keep their old values, which no tombstone deletes)',
     is.isCompacted &&
       was.isCompacted &&
       is.replacedMs < was.replacedMs &&

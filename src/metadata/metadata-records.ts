@@ -9,6 +9,7 @@ import type {
   RestoreEpochRecord,
   TopicRestoreRecord,
 } from './backups.ts';
+import type { TopicGrowthRecord } from './growths.ts';
 import type { PartitionMarksRecord, RepairStateRecord } from './repair-state.ts';
 import type { SnapshotTableRecord } from './snapshot-tables.ts';
 import type { StandbyRecord } from './standby.ts';
@@ -246,9 +247,9 @@ export interface QueueRecord {
 export interface FormerFilter {
   readonly filter: QueueFilter;
   /**
-   * It takes only the records before these offsets, which were there when it was replaced. They go
-   * by name, as a restore keeps the offsets of a topic, but not its id. Missing while an old version
-   * of a service declares it.
+   * It takes only erase markers, and the records before these offsets, which were there when it was
+   * replaced. They go by name, as a restore keeps the offsets of a topic, but not its id. Missing
+   * while an old version of a service declares it.
    */
   readonly ends?: readonly {
     readonly topic: string;
@@ -425,6 +426,7 @@ export type MetadataRecord =
   | SnapshotTableRecord
   | RenameTopicRecord
   | TopicRestoreRecord
+  | TopicGrowthRecord
   | NameAtUpgradeRecord
   | TopicKindRecord
   | StandbyRecord

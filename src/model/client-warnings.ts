@@ -24,6 +24,7 @@ export const WARNING_PHRASES = [
   'records were deleted before they were read',
   'the position is beyond the end of the log',
   'the log has lost records that were read',
+  'newer records wait until those from before the topic got more partitions are finished',
   // Groups
   'the member has lost its partitions',
   'offsets could not be stored',
@@ -81,6 +82,7 @@ export const WARNING_PHRASES = [
   'the database still has no checkpoint',
   'the database has the rows of version',
   'the active instance does not read',
+  'the active instance also reads',
   'an instance with another first topic has the rows',
   'all instances stand by while their topic is missing',
   // Admin

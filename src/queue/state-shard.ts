@@ -117,10 +117,13 @@ export function findBusyKeys(
   if (stored.some((each, at) => (each?.head?.nextOffset ?? 0) < ends[at]!)) return unknown;
   if (stored.some((each, at) => (each?.head?.startEpoch ?? 0) < startEpochs[at]!)) return unknown;
   const keyHashes: number[] = [];
-  const chunks = stored.flatMap((each) => [...(each?.chunks ?? [])]);
+  const chunks = stored.flatMap((each, at) =>
+    Array.from(each?.chunks ?? [], ([index, jobs]) => ({ index, jobs, end: ends[at]! })),
+  );
   let isComplete = true;
-  for (const [index, jobs] of chunks) {
-    for (const job of decodeJobs({ index, jobs })) {
+  for (const chunk of chunks) {
+    for (const job of decodeJobs(chunk)) {
+      if (job.offset >= chunk.end) continue;
       const keyHash = job.keyHash ?? job.startedKeyHash;
       if (keyHash === undefined) isComplete = false;
       else keyHashes.push(keyHash);

@@ -84,6 +84,7 @@ export async function selectTopic(
       original?.replicationFactor ?? Math.min(DEFAULT_REPLICAS, image.brokers.size),
     configs: original?.configs ?? { ...SAFE_CONFIGS, ...(isStore && { 'key.index': 'events' }) },
     origins: original?.origins ?? [],
+    growths: original?.growths,
     partitions: found.map((each) => each.backup),
   };
   const choice = found.map((each) => [each.name, each.root.startOffset]);

@@ -180,6 +180,7 @@ export function beginRequest(
     replicationFactor,
     configs,
     origins,
+    growths: backup.growths ?? [],
     leaderEpoch: Math.max(...backup.partitions.map(({ leaderEpoch }) => leaderEpoch)),
   };
 }

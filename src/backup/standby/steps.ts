@@ -147,6 +147,7 @@ const asideRequest = (topic: TopicImage, source: string): BeginRestoreRequest =>
   replicationFactor: 0,
   configs: Object.fromEntries(topic.configs),
   origins: topic.restore!.origins,
+  growths: [],
   leaderEpoch: 0,
 });
 

@@ -1,16 +1,11 @@
-import { delay } from '../../env/abortable.ts';
 import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
-import { type QueueImage, startIn } from '../../metadata/queues.ts';
+import type { QueueImage } from '../../metadata/queues.ts';
 import { cutoverOf, linkOf } from '../../metadata/store-copies.ts';
 import type { Partition } from '../../replication/partition.ts';
+import { askBusyKeys, checkUntilDone, nextWaitMs } from './busy-keys.ts';
 import type { Offer } from './job-records.ts';
 import type { CopiedEnd, PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
-
-const FIRST_CHECK_MS = 50;
-const MAX_CHECK_MS = 1_000;
-/** Each wait of a job is saved, so it is longer than that between two checks. */
-const MAX_JOB_WAIT_MS = 5_000;
 
 export function copiedEndOf(image: MetadataImage, queue: QueueImage, led: Partition): CopiedEnd {
   const { topic, partition } = led.topicPartition;
@@ -46,7 +41,8 @@ export class CopyGate {
     this.isOpen = owner.copiedEnd === undefined;
     this.#isComplete = this.isOpen;
     if (owner.copiedEnd === 'copying') this.#waitsFor = 'the end of "varve events copy"';
-    else if (!this.isOpen) owner.run(this.#watch());
+    else if (!this.isOpen)
+      owner.run(checkUntilDone(() => this.#check(), this.#retrier, owner, deps));
   }
 
   /** Empty if there is none. */
@@ -59,43 +55,27 @@ export class CopyGate {
   }
 
   /** How long to postpone a job; 0 if it may begin. */
-  waitMsOf({ job: { keyHash, waitMs }, isMarker }: Offer): number {
+  waitMsOf({ job, isMarker }: Offer): number {
+    const { keyHash } = job;
     if (keyHash === undefined || !this.mayHaveSourceJobs(keyHash)) return 0;
     // No event may follow its erase marker, so a marker also waits for jobs with unknown keys.
     if (!isMarker && !this.#busyKeys.has(keyHash)) return 0;
-    return Math.min(2 * waitMs + FIRST_CHECK_MS, MAX_JOB_WAIT_MS);
+    return nextWaitMs(job);
   }
 
-  async #watch(): Promise<void> {
-    const { signal } = this.#owner;
-    for (let ms = FIRST_CHECK_MS; !signal.aborted; ms = Math.min(2 * ms, MAX_CHECK_MS)) {
-      try {
-        await this.#check();
-        this.#retrier.succeeded();
-      } catch (error) {
-        await this.#retrier.failed(error);
-        continue;
-      }
-      if (this.#isComplete && this.#busyKeys.size === 0) return;
-      await delay(ms, this.#deps.timers, signal).catch(() => {});
-    }
-  }
-
-  /** Only the stored state counts, as a new leader of the source would repeat all other jobs. */
-  async #check(): Promise<void> {
+  /** True once no job is left in the source. */
+  async #check(): Promise<boolean> {
     const { image } = this.#deps.replicas;
-    const { queueId, topics, ordersKeys } = this.#owner.queue;
-    const isRead = ({ name }: TopicImage): boolean => topics.includes(name);
+    const isRead = ({ name }: TopicImage): boolean => this.#owner.queue.topics.includes(name);
     const { source, cutover } =
       linkOf(image, image.topics.get(this.#partition.topicId), isRead) ?? {};
-    if (!source || !cutover || !isRead(source)) return this.#open([], true);
-    const [{ topicId }, ends] = [source, cutover.sourceEnds];
-    const startEpochs = ends.map((_, at) => startIn(this.#owner.queue, topicId, at)?.epoch ?? 0);
-    const request = { queueId, topicId, ends, ordersKeys, startEpochs };
-    const coordinator = await this.#deps.coordinatorOf(queueId);
-    const { isKnown, isComplete, keyHashes } = await coordinator.findBusyKeys(request);
-    if (isKnown) this.#open(keyHashes, isComplete);
-    else this.#waitsFor = `the jobs in ${source.name}, which it was copied from`;
+    if (!source || !cutover || !isRead(source)) this.#open([], true);
+    else {
+      const busy = await askBusyKeys(this.#owner, this.#deps, source.topicId, cutover.sourceEnds);
+      if (busy.isKnown) this.#open(busy.keyHashes, busy.isComplete);
+      else this.#waitsFor = `the jobs in ${source.name}, which it was copied from`;
+    }
+    return this.#isComplete && this.#busyKeys.size === 0;
   }
 
   #open(busyKeys: readonly number[], isComplete: boolean): void {

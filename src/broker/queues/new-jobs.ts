@@ -53,7 +53,7 @@ export class NewJobs {
 
   /** Goes on to the next record that can begin, and with `mayTake` begins it. Hot path. */
   next(mayTake: boolean): Offer | undefined {
-    const { jobs, records, gate, memory, events } = this.#parts;
+    const { jobs, records, gate, growths, memory, events } = this.#parts;
     if (gate.hasExpired(this.#check)) this.forget();
     const walk = this.#walk;
     if (walk === undefined) return undefined;
@@ -61,7 +61,8 @@ export class NewJobs {
     try {
       for (; memory.mayBegin() && this.#passed < PASSED_PER_TURN; this.#passed++) {
         const cursor = walk.seek(jobs.nextOffset, memory);
-        if (cursor === undefined) return this.#endWalk(walk);
+        if (cursor === undefined) return this.#endWalk(walk.nextOffset);
+        if (cursor.offset >= growths.limit) return this.#endWalk(growths.limit);
         const next = this.#passOrKeep(cursor);
         if (next === undefined) continue;
         if (!mayTake || next === 'scanning') break;
@@ -95,10 +96,10 @@ export class NewJobs {
     this.#charge();
   }
 
-  #endWalk(walk: RecordWalk): undefined {
+  #endWalk(nextOffset: number): undefined {
     this.forget();
     this.#charge();
-    this.#skipTo(walk.nextOffset);
+    this.#skipTo(nextOffset);
   }
 
   /**
@@ -106,7 +107,8 @@ export class NewJobs {
    * holds.
    */
   #passOrKeep(cursor: RecordCursor): Pick<Job, 'keyHash'> | 'scanning' | undefined {
-    const { jobs, records, selector, keys, ticks, owner, events, blockedMarkers } = this.#parts;
+    const { partition, jobs, records, selector, keys, ticks, owner, events, blockedMarkers } =
+      this.#parts;
     const { offset } = cursor;
     if (!selector.isJob(cursor)) return void jobs.skipTo(offset + 1);
     if (this.#check.erased.has(offset)) {
@@ -120,7 +122,11 @@ export class NewJobs {
       return void jobs.skipTo(offset + 1);
     }
     // A worker deletes what it has of a key at its marker, so later events must not overtake that.
-    const ordersKeys = owner.queue.ordersKeys || records.isMarker(cursor);
+    // Nor may the retry of a table's old value follow a newer one.
+    const ordersKeys =
+      owner.queue.ordersKeys ||
+      partition.log.config.keyIndex === 'table' ||
+      records.isMarker(cursor);
     // Keys that are busy stay in order, also if the queue no longer asks for that.
     if (!ordersKeys && !jobs.hasBusyKeys && !keys.applies) return NO_KEY;
     const { key } = cursor;

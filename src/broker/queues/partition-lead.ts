@@ -1,6 +1,7 @@
 import type { Timer } from '../../env/ports.ts';
 import type { QueueStart } from '../../metadata/metadata-records.ts';
 import { controlsOf, type QueueImage, startIn } from '../../metadata/queues.ts';
+import { movedTo } from '../../metadata/store-copies.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import { sizeText } from '../../model/quantities.ts';
@@ -131,6 +132,16 @@ export class PartitionLead implements Subscription, Loader {
 
   /** Undefined while the first load is under way. */
   async describe(): Promise<Description | undefined> {
+    const described = await this.#describe();
+    const { image } = this.#deps.replicas;
+    const { name, topics } = this.#events.queue;
+    const copy = movedTo(image, image.topics.get(this.#partition.topicId));
+    if (described?.obstacle !== '' || copy === undefined || topics.includes(copy)) return described;
+    const obstacle = `new events go to ${copy}, which has taken the place of this store; add it with "varve queue alter ${name} --add-topic ${copy}", or delete the queue`;
+    return { ...described, obstacle };
+  }
+
+  async #describe(): Promise<Description | undefined> {
     if (this.#open !== undefined) return await this.#open.partition.describe();
     if (this.#saved !== undefined) return await this.#describeResting(this.#saved);
     return this.obstacle === '' ? undefined : describeUnloaded(this.#partition, this.obstacle);

@@ -3,6 +3,7 @@ import { type Job, KEYLESS } from '../../queue/job-chunks.ts';
 import type { PartitionJobs } from '../../queue/partition-jobs.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { ErasureGate } from './erasure-gate.ts';
+import type { GrowthGate } from './growth-gate.ts';
 import type { JobRecords } from './job-records.ts';
 import type { JobSelector } from './job-selector.ts';
 import type { KeyGate } from './key-gate.ts';
@@ -32,6 +33,7 @@ export interface ReaderParts {
   readonly records: JobRecords;
   readonly selector: JobSelector;
   readonly gate: ErasureGate;
+  readonly growths: GrowthGate;
   readonly keys: KeyGate;
   readonly ticks: TickScan;
   readonly memory: PartitionMemory;

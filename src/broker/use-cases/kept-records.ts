@@ -71,8 +71,15 @@ export async function checkKeptRecords(
     const protection = checkProtection(before, was) && checkProtection(after, is);
     return [{ name: (was.deletion ?? was).name, isDeleted: !!was.deletion, text, protection }];
   });
-  const isShown = ({ name }: Loss): boolean =>
+  const isShown = ({ name }: { readonly name: string }): boolean =>
     context.access.shows(context.caller, onTopic('Describe', name));
+  for (const was of topics) {
+    const is = after.topics.get(was.topicId);
+    const begins =
+      is && !keptIn(context, before, was).isCompacted && keptIn(context, after, is).isCompacted;
+    if (begins && (await hasMovedKeys(context, was)))
+      return movedKeys(isShown(was) ? was.name : 'a topic that you may not describe');
+  }
   const guarded = await oneWithRecords(
     context,
     losses.filter(({ protection }) => protection),
@@ -110,11 +117,38 @@ export function checkUndeletedRecords(
 ): Refusal | undefined {
   const { image } = context.metadata;
   const changed = { configs: new Map([...topic.configs, ...Object.entries(configs)]) };
-  const text = retentionLoss(keptIn(context, image, topic), keptIn(context, image, changed));
+  const [was, is] = [keptIn(context, image, topic), keptIn(context, image, changed)];
+  const text = retentionLoss(was, is);
   if (text === undefined) return undefined;
+  const name = topic.deletion?.name ?? topic.name;
+  if (is.isCompacted && !was.isCompacted && isBeforeGrowth(topic, [])) return movedKeys(name);
   if (isConfirmed(context, force)) return checkProtection(image, topic) ?? undefined;
-  return unconfirmed(`${topic.deletion?.name ?? topic.name} ${text}${FOR_GOOD}`);
+  return unconfirmed(`${name} ${text}${FOR_GOOD}`);
 }
+
+/** Whether it may have records from before it got more partitions. */
+async function hasMovedKeys({ metadata, queues }: Context, topic: TopicImage): Promise<boolean> {
+  if (topic.restore?.isRunning || !isBeforeGrowth(topic, [])) return false;
+  const starts = topic.deletion ? [] : await findStarts(metadata.image, topic.name, 0, queues);
+  return isBeforeGrowth(topic, starts ?? []);
+}
+
+/** @param starts 0 where one is missing */
+function isBeforeGrowth(
+  { growths }: TopicImage,
+  starts: readonly { readonly partition: number; readonly offset: number }[],
+): boolean {
+  const startOf = new Map(starts.map(({ partition, offset }) => [partition, offset]));
+  const { ends = [] } = growths?.at(-1) ?? {};
+  return ends.some((end, partition) => end < 0 || end > (startOf.get(partition) ?? 0));
+}
+
+/** No confirmation helps: whoever asks for compaction does not mean that deleted keys come back. */
+const movedKeys = (name: string): Refusal =>
+  refuse(
+    'POLICY_VIOLATION',
+    `${name} has records from before it got more partitions. Under compaction, no newer value or tombstone would remove those of the keys that have moved; copy it to a new topic, or wait until retention has deleted them`,
+  );
 
 const FOR_GOOD = '. That can delete existing records for good';
 

@@ -1,12 +1,15 @@
 import { producerCommand } from '../../access/wording.ts';
+import { CorruptError } from '../../codec/reader.ts';
 import { checkRecordProtection } from '../../controller/topics/deletion-protection.ts';
 import { refuseNewProducer } from '../../log/derived/producers/producer-memory.ts';
+import type { Log } from '../../log/log.ts';
 import { RemoteReadError } from '../../log/remote-logs.ts';
-import { liveTopic, type MetadataImage, metadataLevel, topicByName } from '../../metadata/image.ts';
+import { liveTopic, metadataLevel, topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { GAP_CAUSES_LEVEL } from '../../model/features.ts';
 import { NO_LEADER_EPOCH, type ProducerId, type TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
+import { BatchView } from '../../records/batch-view.ts';
 import type { PartitionClaim } from '../../replication/partition-lookup.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import {
@@ -263,21 +266,35 @@ function produceAllowed(
   );
   return allowedItems(
     items,
-    (item) => ofRights(item) ?? checkRouting(context.replicas.image, item),
+    (item) => ofRights(item) ?? checkRouting(context, item),
     ({ error, detail }) => failedProduce(error, detail),
     (allowed) => context.produce.run(allowed, options, context.writePolicies(new Erasing(context))),
   );
 }
 
-/** Producers that disagree on the number of partitions would spread a key over two. */
+/**
+ * Producers that disagree on the number of partitions would spread a key over two. A repeat is
+ * answered as usual, so the refusal also says that the batch is not stored.
+ */
 function checkRouting(
-  image: MetadataImage,
-  { topic, partitionCount }: ProduceItem,
+  { replicas }: Context,
+  { topic, partition, partitionCount, records }: ProduceItem,
 ): Refusal | undefined {
-  const count = partitionCount && topicByName(image, topic)?.partitions.length;
+  const count = partitionCount && topicByName(replicas.image, topic)?.partitions.length;
   if (!count || count === partitionCount) return undefined;
+  const replica = replicas.partition(topic, partition);
+  if (replica && isRepeatIn(replica.log, records)) return undefined;
   const detail = `the keys were routed by ${partitionCount} partitions, and this broker knows ${count}`;
   return refuse('STALE_METADATA', detail);
+}
+
+function isRepeatIn(log: Log, records: Uint8Array): boolean {
+  try {
+    return log.isRepeat(new BatchView(records, 0));
+  } catch (error) {
+    if (error instanceof CorruptError) return false;
+    throw error;
+  }
 }
 
 function startFetch(context: Context, source: FetchSource, terms: FetchTerms): FetchOnce {

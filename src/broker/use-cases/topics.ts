@@ -70,6 +70,7 @@ export interface TopicView {
   /** It parses the topic's settings, which is too slow for a list of all topics. */
   maxBatchBytes(): number;
   readonly restore: TopicImage['restore'];
+  readonly growths: TopicImage['growths'];
   readonly deletion: TopicImage['deletion'];
   readonly marks: TopicImage['marks'];
   /** By partition index. */
@@ -348,6 +349,7 @@ const viewOf = (image: MetadataImage, topic: TopicImage, defaults: TopicLogConfi
     return Math.min(maxMessageBytes, segmentBytes);
   },
   restore: topic.restore,
+  growths: topic.growths,
   deletion: topic.deletion,
   marks: topic.marks,
   partitions: topic.partitions,

@@ -31,5 +31,5 @@ export function warningOfLag(
     .filter(({ partitions }) => partitions.some((each) => each.topic === topic && each.lag > 0))
     .map(({ groupId }) => `group ${groupId}, which lags,`);
   if (lagging.length === 0) return undefined;
-  return `${MOVING_KEYS_WARNING} of ${topic}, so ${lagging.join(' and ')} may get their new records before their older ones`;
+  return `${MOVING_KEYS_WARNING} of ${topic}, so ${lagging.join(' and ')} gets new records only after its backlog. With Kafka's clients, it may get a key's new records before the older ones`;
 }

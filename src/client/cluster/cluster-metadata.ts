@@ -1,6 +1,6 @@
 import { orAbort } from '../../env/abortable.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
-import type { TopicDescription } from '../../rpc/generated/varve/v1/admin.ts';
+import type { TopicDescription, TopicGrowth } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { closedError, errorOfMessage, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
@@ -27,6 +27,8 @@ export interface TopicMetadata {
   readonly maxBatchBytes?: number | undefined;
   readonly movedTo?: string | undefined;
   readonly copyOf?: string | undefined;
+  /** The oldest first. */
+  readonly growths?: readonly TopicGrowth[] | undefined;
   /** By index. */
   readonly partitions: readonly PartitionLeader[];
   /** Monotonic time in ms of the request. Later changes may be missing. */
@@ -165,7 +167,9 @@ export class ClusterMetadata {
     const known = this.#topics.get(name);
     const before = known?.partitions[partition];
     if (known === undefined || before === undefined) return false;
-    if (leader.leaderEpoch <= before.leaderEpoch) return false;
+    // A new epoch of the same leader may be that of a growth, which readers must learn with it.
+    if (leader.leaderEpoch <= before.leaderEpoch || leader.leaderId === before.leaderId)
+      return false;
     if (this.#channels.channelOf(leader.leaderId) === undefined) return false;
     const partitions = known.partitions.with(partition, leader);
     this.#topics.set(name, { ...known, partitions });
@@ -274,6 +278,7 @@ export class ClusterMetadata {
       maxBatchBytes,
       movedTo: topic.movedTo,
       copyOf: topic.copyOf,
+      growths: told.length < partitions.length ? same!.growths : topic.growths,
       partitions,
       askedMs,
     });

@@ -66,6 +66,11 @@ export class FetchWindows {
     this.#behind.delete(lane);
   }
 
+  /** The partition waits at a growth of its topic, or goes on. */
+  setWaiting(lane: Lane, isWaiting: boolean): void {
+    this.#setBehind(lane, !isWaiting);
+  }
+
   /**
    * A response for the lane's position has been buffered.
    *

@@ -211,6 +211,16 @@ function lastBatchOf(bytes: Uint8Array): BatchView {
   return new BatchView(bytes, last);
 }
 
+/** The leading batches that begin before an offset. Malformed ones are left to `Lane.push`. */
+export function batchesBefore(bytes: Uint8Array, offset: number): Uint8Array {
+  for (let at = 0, size = 0; at < bytes.length; at += size) {
+    size = batchSizeAt(bytes, at);
+    if (size <= 0) break;
+    if (new BatchView(bytes, at).baseOffset >= offset) return bytes.subarray(0, at);
+  }
+  return bytes;
+}
+
 /** The length of the leading batches whose checksums are valid. */
 function soundBytesOf(bytes: Uint8Array): number {
   let at = 0;

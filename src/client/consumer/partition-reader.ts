@@ -92,6 +92,11 @@ export class PartitionReader implements TopicPartition {
     return this.#position >= this.endOffset;
   }
 
+  /** The application will get no record before this offset, and has finished those that it got. */
+  get finishedTo(): number {
+    return this.isPaused || this.isFinished ? Number.POSITIVE_INFINITY : this.#position;
+  }
+
   /**
    * False for a record that the application has finished before. Only a member of a group knows
    * such records.

@@ -21,6 +21,7 @@ import type { HeldPartition } from './held-partition.ts';
 import { LateCommits } from './late-commit.ts';
 import { checkGap, missedTombstones } from './lost-records.ts';
 import { MemberState, type Step } from './member-state.ts';
+import { findMovedStore } from './moved-stores.ts';
 
 type Options = GroupConsumerOptions<Serialization, Serialization>;
 type Hook = Options['onAssigned'];
@@ -91,7 +92,15 @@ export class GroupDriver {
       : undefined;
     const checkResponse = (reader: PartitionReader, fetched: FetchedPartition): void =>
       this.#checkTombstones(reader as HeldPartition, fetched);
-    const checks = { checkGap: check, checkResponse };
+    // A program that commits by hand may never do so while it gets no records.
+    const groupProgress =
+      isManual && !committer
+        ? undefined
+        : {
+            committedOffsets: (topic: string) => this.start.committedOffsets(topic),
+            isTransactional: committer !== undefined,
+          };
+    const checks = { checkGap: check, checkResponse, groupProgress };
     this.fetcher = new Fetcher(fetching, env, { ...deps, isAssigned: true, ...checks }, held);
     this.start = new GroupStart(this.settings, options.topics, deps);
     this.commits = new GroupCommits(
@@ -105,8 +114,16 @@ export class GroupDriver {
       committer,
     );
     this.lateCommits = new LateCommits(settings.session.group, this.commits, deps);
+    const topics = (): Set<string> => new Set(held.all.map(({ topic }) => topic));
     this.#cleanups = [
-      deps.metadata.keepFresh(() => new Set(held.all.map(({ topic }) => topic))),
+      deps.metadata.keepFresh(topics),
+      deps.metadata.onChange(async () => {
+        const subscribes = (topic: string): boolean => this.start.subscribes(topic);
+        const moved = await findMovedStore(deps, settings.session.group, topics(), subscribes);
+        if (moved === undefined || this.state.isClosing) return;
+        this.#fail(moved);
+        this.update();
+      }),
       () => this.fetcher.close(),
       deps.onClosed,
     ];

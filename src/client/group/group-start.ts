@@ -115,6 +115,19 @@ export class GroupStart {
     return ends.map((end) => (end.error === undefined ? end.recordCount : undefined));
   }
 
+  subscribes(topic: string): boolean {
+    const topics = this.#topics;
+    return types.isRegExp(topics) ? matcherOf(topics)(topic) : topics.includes(topic);
+  }
+
+  /** By partition. */
+  async committedOffsets(topic: string): Promise<Map<number, number>> {
+    const { group } = this.#settings.session;
+    const { partitions } = await this.#deps.admin.describeGroup(group, this.#limits);
+    const ofTopic = partitions.filter((each) => each.topic === topic);
+    return new Map(ofTopic.map(({ partition, offset }) => [partition, offset]));
+  }
+
   /** The end of a partition, also beyond an open transaction. */
   async endOfLog(partition: LookupPartition): Promise<number> {
     const options = { readCommitted: false, timeoutMs: this.#settings.fetching.requestTimeoutMs };

@@ -151,6 +151,13 @@ export class HeldPartition extends PartitionReader {
     return this.position < this.#reached && this.#again.size > 0;
   }
 
+  override get finishedTo(): number {
+    let first = this.position;
+    for (const offsets of [this.#open, this.#again])
+      for (const offset of offsets.keys()) first = Math.min(first, offset);
+    return first;
+  }
+
   override wants(offset: number): boolean {
     return offset >= this.#reached || this.#again.has(offset);
   }

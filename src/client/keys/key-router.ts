@@ -66,7 +66,7 @@ export class KeyRouter {
         return outcome as Response;
       }
       retry ??= new Retry(this.#env);
-      if (isFinal(outcome, retry)) throw outcome;
+      if (isFinal(outcome, retry) || this.#isMisrouted(item, outcome)) throw outcome;
       deadline.lastError = outcome;
       const { over, timer } = this.backOff(retry.next(), item, stream);
       await deadline.race(over).finally(() => timer.cancel());
@@ -165,6 +165,11 @@ export class KeyRouter {
       if (stream.awaits(({ call }) => this.#hasMoved(call.item, nodeId)))
         stream.abandon('the broker is out of service');
     }
+  }
+
+  #isMisrouted({ topic, partitionCount }: KeyItem, { code }: VarveError): boolean {
+    if (!partitionCount || code !== 'STALE_METADATA') return false;
+    return partitionCount < (this.#metadata.topic(topic)?.partitions.length ?? 0);
   }
 
   #hasMoved({ topic, partition }: Pick<KeyItem, 'topic' | 'partition'>, from: number): boolean {

@@ -25,6 +25,8 @@ export interface KeyItem {
   readonly topic: string;
   readonly topicId: string;
   readonly partition: number;
+  /** Set if the leader checks that its keys were routed by the present number of partitions. */
+  readonly partitionCount?: number;
   after?: number | undefined;
 }
 

@@ -126,8 +126,17 @@ export class StoredProgress {
       return `the database has the rows of version ${checkpoint.version ?? 'none'}, so this standby with version ${version ?? 'none'} ${waits}`;
     const stored = checkpointsOf(checkpoint);
     const lacking = this.#deps.topics.find((name) => !stored.some(({ topic }) => topic === name));
-    if (lacking === undefined) return undefined;
-    return `the active instance does not read ${lacking}, so this standby ${waits}`;
+    if (lacking !== undefined)
+      return `the active instance does not read ${lacking}, so this standby ${waits}`;
+    const foreign = this.#places?.length ? this.#foreignIn(checkpoint) : undefined;
+    return foreign === undefined
+      ? undefined
+      : `the active instance also reads ${foreign}, so this standby ${waits}`;
+  }
+
+  /** A topic that this instance does not read. It will rebuild such rows when it takes over. */
+  #foreignIn(checkpoint: Checkpoint): string | undefined {
+    return checkpointsOf(checkpoint).find(({ topic }) => !this.#deps.topics.includes(topic))?.topic;
   }
 
   #settleBy(checkpoint: Checkpoint | undefined): void {
@@ -139,7 +148,7 @@ export class StoredProgress {
     this.#deps.waits.settle(CONFIRMED, (place) => offsetIn(checkpoint, place));
     const isIn = (place: LastPlace): boolean =>
       ids.has(place.topic) && (offsetIn(checkpoint, place) ?? 0) > place.offset;
-    if (places.length === 0 || !places.every(isIn)) return;
+    if (places.length === 0 || !places.every(isIn) || this.#foreignIn(checkpoint)) return;
     this.#places = [];
     this.#deps.onCaughtUp();
   }

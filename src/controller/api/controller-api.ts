@@ -8,6 +8,8 @@ import type {
   ApplyAccessFileResponse,
   ChangeShareGroupRequest,
   ChangeShareGroupResponse,
+  NoteGrowthEndsRequest,
+  NoteGrowthEndsResponse,
   NoteSettledLettersRequest,
   NoteSettledLettersResponse,
   OfferSettingsRequest,
@@ -69,6 +71,7 @@ import {
 } from '../topics/change-topics.ts';
 import { type CreatedTopic, createTopics, type NewTopic } from '../topics/create-topics.ts';
 import { purgeTopics, undeleteTopic } from '../topics/deleted-topics.ts';
+import { noteGrowthEnds } from '../topics/growths.ts';
 import type { KeptPeriod } from '../topics/hide-topic.ts';
 import { beginRestore, finishRestore, noteBackup, restoreMetadata } from '../topics/restore.ts';
 import { changeStandby } from '../topics/standby.ts';
@@ -186,6 +189,7 @@ export interface ControllerApi extends QuorumApi {
     caller: Caller,
   ): Promise<ChangeShareGroupResponse>;
   noteSettledLetters(request: NoteSettledLettersRequest): Promise<NoteSettledLettersResponse>;
+  noteGrowthEnds(request: NoteGrowthEndsRequest): Promise<NoteGrowthEndsResponse>;
   changeTiers(request: ChangeTiersRequest): Promise<ChangeTiersResponse>;
   readonly createAcls: AdminCall<'createAcls'>;
   readonly deleteAcls: AdminCall<'deleteAcls'>;
@@ -463,6 +467,13 @@ export const operations: {
         noteSettledLetters(plan, request);
         return {};
       }),
+  },
+  noteGrowthEnds: {
+    isRepeatable: always,
+    isReadBack: true,
+    timeoutMs: 5_000,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan) => noteGrowthEnds(plan, request)).then(() => ({})),
   },
   changeTiers: {
     isRepeatable: always,

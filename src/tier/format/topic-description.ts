@@ -1,6 +1,7 @@
 import { modeOf } from '../../access/access-config.ts';
 import { CorruptError } from '../../codec/reader.ts';
 import type { TopicOrigin } from '../../metadata/backups.ts';
+import { endsOf, type Growth } from '../../metadata/growths.ts';
 import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
 import { pointerOf, type TierPointer } from '../../metadata/tiers.ts';
 import { type NamedPart, namedPart } from './named-part.ts';
@@ -25,13 +26,15 @@ export interface TopicDescription {
   /** Set if the metadata said that the cluster enforced rights. */
   readonly isEnforced?: true;
   readonly origins: readonly TopicOrigin[];
+  /** Missing if it has none. */
+  readonly growths?: readonly Pick<Growth, 'ends'>[];
   readonly nextProducerId: number;
   readonly partitions: readonly PartitionDescription[];
 }
 
 export function describeTopic(
   image: MetadataImage,
-  { topicId, name, deletion, restore, configs, partitions }: TopicImage,
+  { topicId, name, deletion, restore, growths, configs, partitions }: TopicImage,
   defaults: Configs,
 ): TopicDescription {
   const liveState = restore?.isRunning ? 'restoring' : 'open';
@@ -45,6 +48,7 @@ export function describeTopic(
     defaults,
     ...(modeOf(image, 'off') === 'enforce' && { isEnforced: true }),
     origins: restore?.origins ?? [],
+    ...(growths && { growths: endsOf(growths) }),
     nextProducerId: image.nextProducerId,
     partitions: partitions.map(({ leaderEpoch }, index) => {
       const pointer = pointerOf(image, topicId, index);

@@ -53,3 +53,15 @@ test('Read of a store that has moved fails for a key, and otherwise at the end',
   const { cursor } = await ask('read', fields);
   await expect(ask('read', { ...fields, cursor })).rejects.toThrow('has moved to b');
 });
+
+test('a group that has finished a store that has moved fails, and health names such a queue', async () => {
+  const { root, admin, run, failure } = await world();
+  const seen = [];
+  const member = root.consumer({ topics: ['a'], group: 'old', value: 'string' });
+  const error = await failure(member.run({}, ({ value }) => void seen.push(value)));
+  expect([seen, error.message]).toEqual([['1', '2'], expect.stringContaining('has moved to b')]);
+  await run(admin.createQueue('forgotten', { topics: ['a'] }));
+  const obstaclesOf = async (name) => (await run(admin.describeQueue(name))).obstacles;
+  expect(await obstaclesOf('forgotten')).toEqual([expect.stringContaining('--add-topic b')]);
+  expect((await obstaclesOf('q')).join()).not.toContain('--add-topic');
+});

@@ -271,3 +271,23 @@ test('throttled writes whose callers have hung up take their share until their s
   await pass(3_000);
   expect([refusals[0], refusals.at(-1), await isRefused()]).toEqual([false, true, false]);
 });
+
+test('an id from before a growth routes by the new partitions, once, also after another growth', async () => {
+  const { ask, drain, admin, run, pass } = await gatewayWorld(3);
+  const request = { id: (await ask('send')).nextId, records: keyed(numbers(20)) };
+  const grow = async (totalCount) => {
+    await run(admin.createPartitions([{ name: 't', totalCount }]));
+    await pass(500);
+  };
+  await grow(4);
+  const { positions } = await ask('send', request);
+  expect(positions).toMatchObject(
+    numbers(20).map((key) => ({ partition: partitionForKey(key, 4) })),
+  );
+  expect((await ask('send', request)).positions).toEqual(positions);
+  await grow(7);
+  const last = await ask('send', request);
+  expect(last.positions).toEqual(positions);
+  await ask('send', { id: last.nextId, records: keyed(numbers(20, 20)) });
+  expect((await drain('read')).values.sort()).toEqual(numbers(40).sort());
+});

@@ -397,3 +397,38 @@ test.each([
   await pass(10_000);
   expect(offsets).toEqual([1, 3, 5]);
 });
+
+test('the erase markers of keys that the filter once took still come, and no others', async () => {
+  const { client, admin, run, pass } = await world();
+  await run(admin.createEventStore('s'));
+  const store = client.eventStore('s', { value: 'json' });
+  const declare = (key) => run(admin.createQueue('m', { topics: ['s'], filter: { key } }));
+  await declare(['eu.*', 'us.*']);
+  const seen = [];
+  void client
+    .queue('m', { key: 'string', value: 'json' })
+    .run(({ key, value }) => void seen.push(`${key}=${value}`));
+  for (const key of ['us.1', 'jp.1']) await run(store.append(key, [1], { expected: 'any' }));
+  await pass(1_000);
+  for (const key of [['eu.*'], ['eu.*'], ['eu.de.*']]) await declare(key);
+  await run(store.append('us.2', [1], { expected: 'any' }));
+  for (const key of ['us.1', 'jp.1']) await run(store.erase(key));
+  await pass(3_000);
+  expect(seen).toEqual(['us.1=1', 'us.1=null']);
+});
+
+test('in a table, the retry of an old value does not follow the deletion of its key', async () => {
+  const { client, admin, run, pass } = await world();
+  await run(admin.createTable('prices'));
+  await run(admin.createQueue('m', { topics: ['prices'] }));
+  const done = [];
+  void client.queue('m', { value: 'json' }).run(({ value, attempt }) => {
+    if (value !== null && attempt === 1) throw new Error('busy');
+    done.push(value);
+  });
+  const prices = client.table('prices', { value: 'json' });
+  await run(prices.put('tea', 3));
+  await run(prices.delete('tea'));
+  await pass(10_000);
+  expect(done).toEqual([3, null]);
+});

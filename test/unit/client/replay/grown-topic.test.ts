@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest';
 import { clientWorld, NO_RETENTION } from '../../../support/client-world.ts';
+import { atLevel } from '../../../support/older-level.ts';
 
 const STRINGS = { key: 'string', value: 'string' };
 
-test('a replay of a topic that has grown ends with the newest value of each key', async () => {
-  const { client, run, pass } = await clientWorld(NO_RETENTION);
+test('a replay of a topic that has grown unrecorded ends with the newest value of each key', async () => {
+  const { client, run, pass } = await atLevel(8, () => clientWorld(NO_RETENTION));
   const admin = client.admin();
   await run(admin.createTopic({ name: 'prices', partitionCount: 3 }));
   const producer = client.producer(STRINGS);

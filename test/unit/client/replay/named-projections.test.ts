@@ -630,3 +630,16 @@ test('a projection that was retired rebuilds its rows when it runs again', async
   await run(again.close());
   expect((await start()).warnings()).toEqual([]);
 });
+
+test('a standby has not caught up by rows that it will rebuild', async () => {
+  const { start, append, run, pass } = await instancesWorld();
+  await append();
+  const first = await start({}, ['e', 't']);
+  const { projection } = await start();
+  let isCaughtUp = false;
+  void projection.caughtUp.then(() => (isCaughtUp = true));
+  await pass(3_000);
+  expect(isCaughtUp).toBe(false);
+  await run(first.projection.close());
+  await run(projection.caughtUp);
+});

@@ -87,7 +87,7 @@ test('more partitions can be placed by hand, all of them and with as many replic
   expect(partitionsOf(controller.image, 'orders')!.slice(1)).toEqual(['3@0 of 3', '2@0 of 2']);
 });
 
-test('more partitions go on where the topic ends, and leave the others alone', async () => {
+test('more partitions go on where the topic ends, and the others begin a new epoch in their place', async () => {
   const { controller } = await started(3);
   await controller.createTopics([newTopic('orders', { partitionCount: 2, replicationFactor: 1 })]);
   const before = partitionsOf(controller.image, 'orders')!;
@@ -100,9 +100,10 @@ test('more partitions go on where the topic ends, and leave the others alone', a
     'nothing UNKNOWN_TOPIC_OR_PARTITION: there is no topic "nothing"',
   ]);
   const after = partitionsOf(controller.image, 'orders')!;
-  expect(after.slice(0, 2)).toEqual(before);
-  expect(after.slice(3).sort()).toEqual(after.slice(0, 3).sort());
-  expect(new Set(after.slice(0, 3)).size).toBe(3);
+  expect(after.slice(0, 2)).toEqual(before.map((each) => each.replace('@0', '@1')));
+  const placed = [...before, ...after.slice(2)];
+  expect(placed.slice(3).sort()).toEqual(placed.slice(0, 3).sort());
+  expect(new Set(placed.slice(0, 3)).size).toBe(3);
 });
 
 test('the number of partitions can only grow, up to the limit', async () => {

@@ -226,6 +226,11 @@ export interface TopicDescription {
   readonly copyOf?: string | undefined;
   readonly maxBatchBytes?: number | undefined;
   readonly restore?: TopicRestore | undefined;
+  readonly growths: readonly TopicGrowth[];
+}
+
+export interface TopicGrowth {
+  readonly ends: readonly number[];
 }
 
 export interface TopicRestore {

@@ -2,7 +2,7 @@
 // source: varve/v1/backup.proto
 
 /* eslint-disable */
-import type { Broker, TopicOrigin } from "./admin.ts";
+import type { Broker, TopicGrowth, TopicOrigin } from "./admin.ts";
 
 export interface DumpMetadataRequest {
   readonly maxLevel: number;
@@ -129,6 +129,7 @@ export interface BeginRestoreRequest {
   readonly origins: readonly TopicOrigin[];
   readonly leaderEpoch: number;
   readonly restoreEpoch?: number | undefined;
+  readonly growths: readonly TopicGrowth[];
 }
 
 export interface BeginRestoreRequest_ConfigsEntry {

@@ -345,6 +345,20 @@ export interface ChangeShareGroupRequest {
 export interface ChangeShareGroupResponse {
 }
 
+export interface NoteGrowthEndsRequest {
+  readonly topicId: string;
+  readonly ends: readonly NoteGrowthEndsRequest_End[];
+}
+
+export interface NoteGrowthEndsRequest_End {
+  readonly formerCount: number;
+  readonly partition: number;
+  readonly offset: number;
+}
+
+export interface NoteGrowthEndsResponse {
+}
+
 export interface NoteSettledLettersRequest {
   readonly queue: string;
   readonly redriveTopicId: string;
@@ -398,6 +412,7 @@ export interface ControllerService {
   alterGroupConfigs(request: AlterGroupConfigsRequest): Promise<AlterGroupConfigsResponse>;
   changeShareGroup(request: ChangeShareGroupRequest): Promise<ChangeShareGroupResponse>;
   noteSettledLetters(request: NoteSettledLettersRequest): Promise<NoteSettledLettersResponse>;
+  noteGrowthEnds(request: NoteGrowthEndsRequest): Promise<NoteGrowthEndsResponse>;
   changeTiers(request: ChangeTiersRequest): Promise<ChangeTiersResponse>;
   applyAccessFile(request: ApplyAccessFileRequest): Promise<ApplyAccessFileResponse>;
   offerSettings(request: OfferSettingsRequest): Promise<OfferSettingsResponse>;

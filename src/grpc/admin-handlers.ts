@@ -191,6 +191,7 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
         harmlessFrom: result.harmlessFrom,
         expires: result.expires,
         onlyCompacted: result.onlyCompacted,
+        isIncomplete: result.isIncomplete,
       };
     }),
   }),

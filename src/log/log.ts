@@ -146,6 +146,13 @@ export class Log {
       : start;
   }
 
+  /** The latest timestamp of the deleted records; -1 for none, and undefined if it is not known. */
+  get latestDeletedMs(): number | undefined {
+    const start = this.#state.logStartOffset;
+    if (start === 0) return -1;
+    return this.#gap !== undefined && this.#gap.to >= start ? this.#gap.latestMs : undefined;
+  }
+
   /** The leader notes them as it appends. A follower, or a standby, sets those of its leader. */
   get arrivals(): Arrivals {
     return this.#state.arrivals;
@@ -842,12 +849,40 @@ export class Log {
   async #raiseStart(startOffset: Offset, harmlessFrom: number): Promise<void> {
     const before = this.#state.logStartOffset;
     const known = startOffset === before ? this.harmlessFrom : startOffset;
-    if (startOffset >= before && harmlessFrom < known) {
-      this.#gap = { from: harmlessFrom, to: startOffset };
+    const latestMs = await this.#latestBefore(startOffset);
+    const hasTime = startOffset > before && latestMs !== undefined;
+    if (hasTime || (startOffset >= before && harmlessFrom < known)) {
+      this.#gap = { from: Math.min(harmlessFrom, known), to: startOffset, latestMs };
       await this.#trimmer.saveGap(this.#gap);
     }
     await this.#trimmer.raiseStart(startOffset);
     if (this.#state.logStartOffset > before) this.onStartRaised();
+  }
+
+  /** What `latestDeletedMs` is once the log starts there. No deletion waits for the bucket. */
+  async #latestBefore(startOffset: Offset): Promise<number | undefined> {
+    const { logStartOffset, latestDeletedMs } = this;
+    if (startOffset <= logStartOffset) return latestDeletedMs;
+    const { config, hasOpenClaims, segments } = this.#state;
+    if (this.isEvicted(logStartOffset) || hasOpenClaims) return undefined;
+    try {
+      const ofSegments = await this.#trimmer.latestOfSegmentsBefore(startOffset);
+      // Only a segment that stays is read, as damage would take the log out of service.
+      const found = segments.some(
+        (each) => each.baseOffset < startOffset && startOffset < each.endOffset,
+      )
+        ? await this.#reader.offsetForTime('largest', startOffset, config.indexIntervalBytes)
+        : undefined;
+      return Math.max(latestDeletedMs ?? -1, ofSegments, found?.timestampMs ?? -1);
+    } catch (error) {
+      if (
+        ![CorruptError, LogCorruptError, FileError, StorageError].some(
+          (kind) => error instanceof kind,
+        )
+      )
+        throw error;
+      return undefined;
+    }
   }
 
   /** Removes leader epochs without records from the end of the log. */

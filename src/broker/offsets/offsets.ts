@@ -1,6 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { FileError } from '../../env/ports.ts';
 import { LogCorruptError, StorageError } from '../../log/disk/disk-health.ts';
+import type { Log } from '../../log/log.ts';
 import { expires } from '../../log/topic-config.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, offset, type TopicPartition } from '../../model/ids.ts';
@@ -43,6 +44,8 @@ export interface OffsetResult {
   readonly onlyCompacted?: boolean;
   /** Set if the end lies before it, at a transaction that has no marker yet. */
   readonly highWatermark?: number;
+  /** Only with a time: records of that time or later are deleted, or may be. */
+  readonly isIncomplete?: true;
   /** Only with `latest` and `countFrom`. */
   readonly recordCount?: number;
 }
@@ -154,8 +157,19 @@ export async function listOffset(
   const time = spec === 'max-timestamp' ? 'largest' : spec.timestampMs;
   return await unlessOver(found.partition, async () => {
     const record = await log.offsetForTime(time, end);
-    return { ...success, ...record };
+    const isIncomplete = time !== 'largest' && lacksRecordsFrom(log, time, record?.offset ?? end);
+    return { ...success, ...record, ...(isIncomplete && { isIncomplete }) };
   });
+}
+
+/**
+ * Where the times of the deleted records are not known, an older record before `first` counts as
+ * proof. A topic whose policy is `compact` alone is whole as it is.
+ */
+function lacksRecordsFrom(log: Log, timeMs: number, first: number): boolean {
+  const { latestDeletedMs, logStartOffset, config } = log;
+  if (!config.cleanupPolicy.includes('delete')) return false;
+  return latestDeletedMs === undefined ? first <= logStartOffset : latestDeletedMs >= timeMs;
 }
 
 /**

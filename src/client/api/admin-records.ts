@@ -33,6 +33,8 @@ export interface PartitionOffset extends TopicPartition {
   readonly expires?: boolean | undefined;
   /** With `earliest`: the topic's `cleanup.policy` is `compact` alone. */
   readonly onlyCompacted?: boolean | undefined;
+  /** With a time: records of that time or later are deleted, or the leader cannot rule that out. */
+  readonly isIncomplete?: boolean | undefined;
   /**
    * With `countFrom`: the records up to the last stable offset, without markers and aborted
    * records. In a partition with transactions it is an estimate beyond the first 128 KiB.

@@ -65,6 +65,16 @@ export class OffsetLookup {
     return (await this.#answers(queries, options, false)) as OffsetAnswer[];
   }
 
+  /** A partition that lacks records from this time on, if there is one. */
+  async findIncomplete(
+    partitions: readonly LookupPartition[],
+    timestampMs: number,
+    options: OffsetLookupOptions,
+  ): Promise<TopicPartition | undefined> {
+    const queries = partitions.map((each) => queryOf(each, { timestampMs }));
+    return (await this.#answers(queries, options, false)).find((each) => each?.isIncomplete);
+  }
+
   /** Looks up offsets. Gives undefined for partitions whose leaders have not responded in time. */
   findSome(
     partitions: readonly LookupPartition[],
@@ -233,3 +243,7 @@ export const topicRecreated = (topic: string): VarveError =>
     'INCONSISTENT_TOPIC_ID',
     `topic ${topic} was deleted and made anew while it was read: its offsets mean other records now; make a new consumer to read it`,
   );
+
+/** For an answer to a time that is incomplete. */
+export const deletedSince = (partition: TopicPartition): string =>
+  `records of ${partitionName(partition)} from that time on are deleted`;

@@ -2,7 +2,7 @@ import type { Timer, Timers } from '../../env/ports.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { Admin } from '../api/admin.ts';
-import type { PartitionOffset } from '../api/admin-records.ts';
+import type { OffsetSpec, PartitionOffset } from '../api/admin-records.ts';
 import type { TopicDescription } from '../api/admin-topics.ts';
 import type { CallOptions, CloseOptions } from '../api/calls.ts';
 import type { ConsumerOptions, SeekTarget, StartPosition } from '../api/consumer.ts';
@@ -12,6 +12,7 @@ import type { Checkpoint, ReplayOptions } from '../api/replay.ts';
 import type { Serialization } from '../api/serialization.ts';
 import type { AtomicWrite, BeforeAppend } from '../consumer/append-puller.ts';
 import type { Consumer, ConsumerDeps } from '../consumer/consumer.ts';
+import { deletedSince } from '../consumer/offset-lookup.ts';
 import { ReaderTable } from '../consumer/partition-reader.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { loopGuard } from '../loop-guard.ts';
@@ -342,6 +343,12 @@ export class Replay<K, V> implements api.Replay<K, V> {
       isCheckpoint(this.#from) || this.#from === 'earliest' ? firsts.slice(known.length) : [];
     const cut = wanted.find(({ offset, onlyCompacted }) => offset > 0 && !onlyCompacted);
     if (cut !== undefined) this.#incomplete(deletedRecords(cut));
+    if (typeof this.#from === 'object' && 'timestampMs' in this.#from) {
+      const lacking = (await this.#ask(topic, this.#from, indexes)).find(
+        (each) => each.isIncomplete,
+      );
+      if (lacking !== undefined) this.#incomplete(notWhole(deletedSince(lacking)));
+    }
     if (this.#mustBeWhole && known.length === 0 && wanted.some(({ expires }) => expires))
       this.#deps.logger.warn({ topic }, EXPIRY_WARNING);
     const seen = known.map((offset, at) => from?.tombstonesSeenTo?.[at] ?? offset);
@@ -406,7 +413,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
 
   async #ask(
     topic: string,
-    at: 'earliest' | 'latest',
+    at: OffsetSpec,
     indexes: readonly number[],
   ): Promise<PartitionOffset[]> {
     const asked = indexes.map((partition) => ({ topic, partition, at }));
@@ -505,11 +512,11 @@ export class Replay<K, V> implements api.Replay<K, V> {
 const isCheckpoint = (from: StartPosition | Checkpoint): from is Checkpoint =>
   typeof from === 'object' && from !== null && 'offsets' in from;
 
+const notWhole = (why: string): VarveError =>
+  new VarveError('INCOMPLETE_REPLAY', `${why}, so the result would not be whole; ${WAYS_OUT}`);
+
 const deletedRecords = (first: PartitionOffset): VarveError =>
-  new VarveError(
-    'INCOMPLETE_REPLAY',
-    `the records of ${partitionName(first)} before offset ${first.offset} are deleted, so the result would not be whole; ${WAYS_OUT}`,
-  );
+  notWhole(`the records of ${partitionName(first)} before offset ${first.offset} are deleted`);
 
 /**
  * A checkpoint of another topic fits only a restored copy of that topic, and only as far as the

@@ -93,6 +93,18 @@ export class LogTrimmer {
     return from;
   }
 
+  /** The latest timestamp in the segments that end by `end`; -1 for none. Throws for damage. */
+  async latestOfSegmentsBefore(end: Offset): Promise<number> {
+    const { segments, config } = this.#state;
+    let latestMs = -1;
+    for (const segment of segments.filter((each) => each.endOffset <= end && !each.isEmpty))
+      latestMs = Math.max(
+        latestMs,
+        await this.#maxTimestamp(segment, config.indexIntervalBytes, -1),
+      );
+    return latestMs;
+  }
+
   /** A full disk must not prevent a deletion, so then only the memory has the gap. */
   async saveGap(gap: HarmlessGap): Promise<void> {
     if (this.#state.durable === null) return;

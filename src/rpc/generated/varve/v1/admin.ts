@@ -502,6 +502,7 @@ export interface OffsetAnswer {
   readonly expires?: boolean | undefined;
   readonly onlyCompacted?: boolean | undefined;
   readonly harmlessFrom?: number | undefined;
+  readonly isIncomplete?: boolean | undefined;
 }
 
 export interface DeleteRecordsRequest {

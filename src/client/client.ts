@@ -60,6 +60,7 @@ export interface ClientPorts {
   readonly transport: Pick<Transport, 'connect'>;
   readonly tls?: TlsOptions | undefined;
   readonly host?: HostNode;
+  readonly takesAnyCluster?: boolean | undefined;
 }
 
 const METADATA_MAX_AGE_MS = 60_000;
@@ -481,14 +482,14 @@ const isProjection = (one: Closable): boolean =>
 /** Every client begins here, so none talks to a cluster that is too old. */
 export async function openClient(options: ClientOptions, ports: ClientPorts): Promise<api.Client> {
   const { signal, logger = silentLogger, requestTimeoutMs: givenMs = 30_000 } = options;
-  const { env, tls, host } = ports;
+  const { env, tls, host, takesAnyCluster } = ports;
   const { loadBalanced = false } = options;
   if (typeof loadBalanced !== 'boolean')
     throw argumentError('option `loadBalanced` must be true or false');
   const transport = withLogin(ports.transport, options, { env, logger });
   const requestTimeoutMs = milliseconds('requestTimeoutMs', givenMs, 1);
   const channels = new BrokerChannels(
-    { bootstrap: options.brokers, tls, host, loadBalanced, logger },
+    { bootstrap: options.brokers, tls, host, takesAnyCluster, loadBalanced, logger },
     env,
     transport,
   );

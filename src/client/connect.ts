@@ -9,7 +9,7 @@ import { uncaughtErrors } from '../env/uncaught-errors.ts';
 import { GrpcTransport } from '../rpc/grpc/grpc-transport.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import type { Client, ConnectOptions } from './api/client.ts';
-import { openClient } from './client.ts';
+import { type ClientPorts, openClient } from './client.ts';
 import { clientTls } from './cluster/client-tls.ts';
 import { onlyKnown } from './options.ts';
 import { loadTracing } from './tracing.ts';
@@ -46,6 +46,7 @@ export async function connectWith(
   options: ConnectOptions,
   timers: Timers,
   clock: Clock,
+  { takesAnyCluster }: Pick<ClientPorts, 'takesAnyCluster'> = {},
 ): Promise<Client> {
   onlyKnown('`connect`', options, names);
   loadHttp2PastFakes();
@@ -57,5 +58,5 @@ export async function connectWith(
   const env = { clock, timers, random: new NodeRandom(), tracing, uncaughtErrors };
   const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
   const transport = new GrpcTransport({ onUnexpectedError }, env);
-  return openClient({ ...options, logger }, { env, transport, tls });
+  return openClient({ ...options, logger }, { env, transport, tls, takesAnyCluster });
 }

@@ -7,6 +7,7 @@ export const WARNING_PHRASES = [
   // Connections
   'cannot be reached at the address that it advertises',
   'another node has answered than the wanted one',
+  'the client waits for its own cluster',
   'are full, and it takes no further one',
   'the certificates cannot be reloaded',
   'the password cannot be reloaded',

@@ -1,27 +1,34 @@
+import type { Clock } from '../env/ports.ts';
 import type { NodeId } from '../model/ids.ts';
 import { ConnectionPool } from './connection-pool.ts';
+import { CheckedChannel } from './identity.ts';
 import type { Channel, ConnectOptions, Transport } from './transport.ts';
 
+export interface NodeChannelsDeps {
+  readonly transport: Pick<Transport, 'connect'>;
+  readonly clock: Clock;
+  /** Empty while this node has no cluster. */
+  clusterId(): string;
+  /** Where a node listens for its peers, if that is known. Each call asks again. */
+  addressOf(id: NodeId): string | undefined;
+}
+
 /**
- * A node's connections to the other nodes. Forwarded and relayed calls share one per address;
- * replication and the broker's services open their own.
+ * A node's connections to the other nodes. Only the node that is meant takes their calls. Forwarded
+ * and relayed calls share one per node; replication and the broker's services open their own.
  */
 export class NodeChannels {
-  readonly #transport: Pick<Transport, 'connect'>;
   readonly #options: ConnectOptions;
-  readonly #addressOf: (id: NodeId) => string | undefined;
-  readonly #shared: ConnectionPool<string>;
+  readonly #deps: NodeChannelsDeps;
+  /** By `ID@ADDRESS`. */
+  readonly #shared = new ConnectionPool<string>((key) => {
+    const at = key.indexOf('@');
+    return this.#open(key.slice(0, at), key.slice(at + 1));
+  });
 
-  /** @param addressOf where a node listens for its peers, if that is known; each call asks again */
-  constructor(
-    transport: Pick<Transport, 'connect'>,
-    options: ConnectOptions,
-    addressOf: (id: NodeId) => string | undefined,
-  ) {
-    this.#transport = transport;
+  constructor(options: ConnectOptions, deps: NodeChannelsDeps) {
     this.#options = options;
-    this.#addressOf = addressOf;
-    this.#shared = new ConnectionPool((address) => transport.connect(address, options));
+    this.#deps = deps;
   }
 
   /**
@@ -29,14 +36,14 @@ export class NodeChannels {
    * node is not known.
    */
   connect(id: NodeId): Channel | undefined {
-    const address = this.#addressOf(id);
-    return address === undefined ? undefined : this.#transport.connect(address, this.#options);
+    const address = this.#deps.addressOf(id);
+    return address === undefined ? undefined : this.#open(`${id}`, address);
   }
 
   /** The shared connection to a node; `undefined` if its address is not known. */
   to(id: NodeId): Channel | undefined {
-    const address = this.#addressOf(id);
-    return address === undefined ? undefined : this.#shared.get(address);
+    const address = this.#deps.addressOf(id);
+    return address === undefined ? undefined : this.#shared.get(`${id}@${address}`);
   }
 
   /** Moves new calls to new connections, as a connection keeps the certificate that it began with. */
@@ -46,5 +53,11 @@ export class NodeChannels {
 
   close(): Promise<void> {
     return this.#shared.close();
+  }
+
+  #open(peerId: string, address: string): Channel {
+    const { transport, clock, clusterId } = this.#deps;
+    const options = { ...this.#options, headers: () => ({ clusterId: clusterId(), peerId }) };
+    return new CheckedChannel(() => transport.connect(address, options), clock);
   }
 }

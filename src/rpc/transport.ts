@@ -46,7 +46,7 @@ export interface ConnectOptions {
   readonly warn?: (text: Warning) => void;
 }
 
-/** What a client says about itself in each call. */
+/** What a client says in each call about itself, and about whom it means to reach. */
 export interface CallHeaders {
   /** `Basic …` or `Bearer …`. */
   readonly authorization?: string | undefined;
@@ -54,6 +54,10 @@ export interface CallHeaders {
   readonly clientId?: string | undefined;
   /** A random text. A newer token that comes with it prolongs the streams that came with it. */
   readonly loginId?: string | undefined;
+  /** A node of another cluster refuses the call (`identity.ts`). Empty for any. */
+  readonly clusterId?: string | undefined;
+  /** A node with another id refuses the call. */
+  readonly peerId?: string | undefined;
 }
 
 /** All calls of a connection get the same object. */
@@ -268,6 +272,8 @@ export interface RpcStatus {
   readonly neverSent?: boolean;
   /** True if nothing listens at the address, so its process has ended. Never sent. */
   readonly isRefused?: true;
+  /** Set if the address has led to another cluster than the one that was meant. Never sent. */
+  readonly otherClusterId?: string;
   /** The transport's own error, where `message` says it in plainer words. Never sent. */
   readonly cause?: Error;
 }

@@ -142,6 +142,7 @@ export class Server {
     this.#listeners = new Listeners(config, settings, {
       ...deps,
       onRefused: this.#onRefused,
+      identity: () => this.#data!.identity,
       beforeScrape: () => health.refresh(),
       readiness: () => this.readiness,
       serving: () => this.#serving(),

@@ -26,7 +26,9 @@ export class TestClients implements Timers {
   }
 
   async connect(options: ConnectOptions): Promise<Client> {
-    const client = await this.#keepProcess(connectWith(options, this, this.#clock));
+    // A broker in memory is a new cluster at each start.
+    const connecting = connectWith(options, this, this.#clock, { takesAnyCluster: true });
+    const client = await this.#keepProcess(connecting);
     for (const name of ['producer', 'consumer', 'projection', 'databaseProjection'] as const) {
       const make = client[name].bind(client) as (...args: unknown[]) => Closable;
       Object.assign(client, { [name]: (...args: unknown[]) => this.#guardClose(make(...args)) });

@@ -2,6 +2,7 @@ import type { Timers } from '../../src/env/ports.ts';
 import {
   type CallOptions,
   type Channel,
+  type ConnectOptions,
   type MessageStream,
   type Routing,
   RpcCode,
@@ -40,6 +41,13 @@ export class Wires {
    * process.
    */
   intercept: (host: string, service: ServerHandlers) => ServerHandlers = (_, service) => service;
+  /** Opens the channel of a host to a name, with a function that connects to an address. */
+  resolve: (
+    from: string,
+    name: string,
+    options: ConnectOptions,
+    connect: (address: string) => Channel,
+  ) => Channel = (_from, name, _options, connect) => connect(name);
 
   constructor(network: SimulatedNetwork) {
     this.#network = network;
@@ -78,21 +86,22 @@ export class Wires {
     return {
       listen: (at, service, options) =>
         end.listen(at, { ...this.intercept(address, service), admit: service.admit }, options),
-      connect: (to, options) => {
-        this.attempts++;
-        const passes = (from: string, at: string): boolean => {
-          if (!this.isCut(from, at)) return true;
-          this.swallowed++;
-          return false;
-        };
-        return new WiredChannel(end.connect(to, options), {
-          incarnation,
-          timers,
-          open,
-          reaches: () => passes(address, to),
-          hears: () => passes(to, address),
-        });
-      },
+      connect: (name, options) =>
+        this.resolve(address, name, options, (to) => {
+          this.attempts++;
+          const passes = (from: string, at: string): boolean => {
+            if (!this.isCut(from, at)) return true;
+            this.swallowed++;
+            return false;
+          };
+          return new WiredChannel(end.connect(to, options), {
+            incarnation,
+            timers,
+            open,
+            reaches: () => passes(address, to),
+            hears: () => passes(to, address),
+          });
+        }),
     };
   }
 

@@ -4,7 +4,9 @@ import { LOWEST_LEVEL, METADATA_VERSION } from '../../model/features.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import { errorOfRpcStatus, isOutcome } from '../../rpc/error-message.ts';
 import type { Broker, GetCapabilitiesResponse } from '../../rpc/generated/varve/v1/admin.ts';
+import { type CheckedChannel, otherClusterText } from '../../rpc/identity.ts';
 import { call, type Method } from '../../rpc/method.ts';
+import { isRecoveredFrom } from '../../rpc/recovered-cluster-id.ts';
 import { type Channel, RpcCode, RpcError } from '../../rpc/transport.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { argumentError, closedError, errorOfCall, VarveError } from '../errors.ts';
@@ -41,8 +43,11 @@ const IDLE_MS = 1_000;
 const PROBE_TIMEOUT_MS = 5_000;
 /** With less time left, an attempt would only blame a broker that had no chance to answer. */
 const MIN_ATTEMPT_MS = 5;
-/** How long a call keeps trying while a node of a different cluster answers. */
-const STRANGER_MAX_WAIT_MS = 10_000;
+/**
+ * How long a call looks for its own cluster before it follows one that was recovered from it. That
+ * may be a copy for tests, or a mistake, and the client's own nodes may only be restarting.
+ */
+const SUCCESSOR_WAIT_MS = 10_000;
 
 /**
  * How all parts of a client reach the brokers: a channel to each, and calls that fail over from one
@@ -59,8 +64,6 @@ export class BrokerChannels {
   /** The node that was last known at each address. */
   readonly #nodeAt = new Map<string, number>();
   readonly #respondedAtMs = new Map<string, number>();
-  /** Empty until a response has named it. */
-  #clusterId = '';
   #closed = false;
 
   constructor(settings: BrokerRoutesSettings, env: ClientEnv, transport: LoginTransport) {
@@ -129,9 +132,8 @@ export class BrokerChannels {
     options: BrokerCallOptions,
   ): Promise<Response> {
     const { signal } = options;
-    const maxWaitMs = Math.min(STRANGER_MAX_WAIT_MS, options.timeoutMs / 2);
-    let strangersFromMs: number | undefined;
-    const strangers = new Set<string>();
+    const maxWaitMs = Math.min(SUCCESSOR_WAIT_MS, options.timeoutMs / 2);
+    let followsAtMs: number | undefined;
     const tried = new Set<string>();
     let refusal: RpcError | undefined;
     for (const retry = new Retry(this.#env, options); ; await retry.pause()) {
@@ -148,16 +150,7 @@ export class BrokerChannels {
         }
         const limits = { ...options, timeoutMs: retry.leftMs };
         const response = await this.#attempt(nodeId, channel, method, request, limits);
-        const clusterId = clusterIdOf(response) || this.#clusterId;
-        if (this.#clusterId !== '' && clusterId !== this.#clusterId) {
-          // The cluster was replaced or recovered if none of its nodes is left.
-          strangers.add(address);
-          strangersFromMs ??= this.#env.clock.monotonicMs() + maxWaitMs;
-          const isAnyLeft = this.health.addresses.some((each) => !strangers.has(each));
-          if (isAnyLeft && this.#env.clock.monotonicMs() < strangersFromMs)
-            throw otherCluster(clusterId);
-        }
-        this.#clusterId = clusterId;
+        this.#checkCluster(response, channel);
         this.#hasResponded(address);
         return response;
       } catch (error) {
@@ -174,7 +167,13 @@ export class BrokerChannels {
         if (!isRetriable(error) || errorOfRpcStatus(error.status).name === options.final)
           throw errorOfCall(error, subject);
         if (!error.status.neverSent) options.onUnsure?.();
-        if (error.status.errorCode !== undefined) refusal = error;
+        const { errorCode, otherClusterId } = error.status;
+        if (errorCode !== undefined || otherClusterId !== undefined) refusal = error;
+        if (otherClusterId !== undefined && this.#isSuccessor(otherClusterId, address)) {
+          const nowMs = this.#env.clock.monotonicMs();
+          followsAtMs ??= nowMs + maxWaitMs;
+          if (nowMs >= followsAtMs) this.#routes.clusterId = otherClusterId;
+        }
         // The last attempt may have had too little time to learn the reason.
         const reason = refusal && refusal !== error ? `, repeated after "${refusal.message}"` : '';
         if (retry.isLast || retry.leftMs < MIN_ATTEMPT_MS)
@@ -242,6 +241,7 @@ export class BrokerChannels {
         const channel = this.#routes.at(bootstrap[at]!);
         const response = await callOnce(channel, method, {}, { ...options, signal });
         requireLevel(response, bootstrap[at]!);
+        this.#checkCluster(response, channel);
         result.resolve(response);
         // The node may advertise another name than the application has given.
         this.#nodeAt.set(bootstrap[at]!, response.nodeId);
@@ -308,6 +308,30 @@ export class BrokerChannels {
       this.fenceWatch.remove(watcher);
       signal?.removeEventListener('abort', abort);
     }
+  }
+
+  /**
+   * Learns the client's cluster from the first response that names one. Later ones are compared
+   * with it, as a node of 0.5.0 refuses nobody, and a proxy may drop the header.
+   */
+  #checkCluster(response: unknown, channel: Pick<CheckedChannel, 'reconnect'>): void {
+    const found = (response as { readonly clusterId?: string }).clusterId;
+    if (!found || this.host !== undefined || this.#settings.takesAnyCluster) return;
+    this.#routes.clusterId ||= found;
+    if (found === this.#routes.clusterId) return;
+    channel.reconnect();
+    const message = otherClusterText(found, this.#routes.clusterId);
+    throw new RpcError({ code: RpcCode.UNAVAILABLE, message, otherClusterId: found });
+  }
+
+  /** Whether a cluster was recovered from the client's own. Warns of any other. */
+  #isSuccessor(otherId: string, address: string): boolean {
+    const { clusterId } = this.#routes;
+    if (isRecoveredFrom(otherId, clusterId)) return true;
+    // Another call may have followed meanwhile.
+    if (otherId !== clusterId && clusterId !== '')
+      this.#routes.warnOfOtherCluster(address, otherId);
+    return false;
   }
 
   #needsProbe(address: string): boolean {
@@ -391,15 +415,6 @@ function adviceOn(errors: readonly unknown[]): string {
     : '';
   return `; are the addresses those of the gRPC listener (port 9095 by default), and does TLS match?${limits}`;
 }
-
-const clusterIdOf = (response: unknown): string =>
-  (response as { readonly clusterId?: string }).clusterId ?? '';
-
-const otherCluster = (clusterId: string): RpcError =>
-  new RpcError({
-    code: RpcCode.UNAVAILABLE,
-    message: `the node belongs to another cluster, ${clusterId}`,
-  });
 
 const callOnce = <Request, Response>(
   channel: Pick<Channel, 'unary'>,

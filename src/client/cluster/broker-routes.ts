@@ -2,8 +2,10 @@ import type { Clock } from '../../env/ports.ts';
 import type { Warning } from '../../model/client-warnings.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
+import { CheckedChannel, otherClusterText } from '../../rpc/identity.ts';
 import {
   type Channel,
+  type ConnectOptions,
   MAX_RESPONSE_BYTES,
   type TlsOptions,
   type Transport,
@@ -31,6 +33,8 @@ export interface BrokerRoutesSettings {
   /** All calls go to the bootstrap addresses. */
   readonly loadBalanced?: boolean | undefined;
   readonly host?: HostNode | undefined;
+  /** For the clients of a test broker, which may start again empty. */
+  readonly takesAnyCluster?: boolean | undefined;
   readonly logger?: ClientLogger;
 }
 
@@ -47,11 +51,13 @@ const UNREACHABLE_MS = 15_000;
 
 /** Decides where a client reaches each broker, and keeps the connections, opened on first use. */
 export class BrokerRoutes {
+  /** Only nodes of this cluster take the calls. Empty for any. */
+  clusterId = '';
   readonly #settings: BrokerRoutesSettings;
   readonly #clock: Clock;
   readonly #transport: Pick<Transport, 'connect'>;
   readonly #routes = new Map<number, Route>();
-  readonly #byAddress = new Map<string, Channel>();
+  readonly #byAddress = new Map<string, CheckedChannel>();
   /** By node id and the name of the route. */
   readonly #byRoute = new Map<string, Channel>();
   /** Since when each advertised address has failed without ever answering. */
@@ -109,10 +115,16 @@ export class BrokerRoutes {
   }
 
   /** For calls that any node may answer. Takes an address, or one of `names`. */
-  at(name: string): Pick<Channel, 'unary'> {
+  at(name: string): Pick<CheckedChannel, 'unary' | 'reconnect'> {
     const route = [...this.#routes.values()].find((each) => each.name === name);
     const channel = route && this.to(route.nodeId);
     return channel instanceof BalancedChannel ? channel.unchecked : this.#connectionAt(name);
+  }
+
+  warnOfOtherCluster(address: string, otherId: string): void {
+    const advice = 'if that was replaced on purpose, restart the application';
+    const found = otherClusterText(otherId, this.clusterId);
+    this.#warn({ address }, `${found}; the client waits for its own cluster; ${advice}`);
   }
 
   /** A fenced broker has no route. Undefined if only the bootstrap addresses may be used. */
@@ -161,17 +173,19 @@ export class BrokerRoutes {
     this.#warned.add(text);
   }
 
-  #connectionAt(address: string): Channel {
+  #connectionAt(address: string): CheckedChannel {
     if (!this.#byAddress.has(address)) this.#byAddress.set(address, this.#connect(address));
     return this.#byAddress.get(address)!;
   }
 
-  #connect(address: string): Channel {
+  #connect(address: string): CheckedChannel {
     const { tls } = this.#settings;
-    return this.#transport.connect(address, {
+    const options: ConnectOptions = {
+      headers: () => ({ clusterId: this.clusterId }),
       maxMessageBytes: MAX_RESPONSE_BYTES,
       warn: (text) => this.#warn({ address }, text),
       ...(tls === undefined ? {} : { tls }),
-    });
+    };
+    return new CheckedChannel(() => this.#transport.connect(address, options), this.#clock);
   }
 }

@@ -28,7 +28,10 @@ export function withLogin(
   const connector =
     (headers: () => CallHeaders) =>
     (address: string, options: ConnectOptions): Channel =>
-      transport.connect(address, { ...options, headers });
+      transport.connect(address, {
+        ...options,
+        headers: () => ({ ...options.headers?.(), ...headers() }),
+      });
   if (loadPassword !== undefined) {
     if (typeof loadPassword !== 'function' || auth !== undefined)
       throw argumentError('`loadPassword` must be a function, given in place of `auth`');

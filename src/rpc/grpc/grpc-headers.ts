@@ -2,16 +2,19 @@ import type { Http2Session, Http2Stream, IncomingHttpHeaders } from 'node:http2'
 import type { TLSSocket } from 'node:tls';
 import type { Metadata } from '@grpc/grpc-js';
 import { MAX_CLIENT_ID } from '../../model/caller.ts';
+import { unescaped } from '../identity.ts';
 import type { CallContext, CallHeaders, Connection, Credentials, Routing } from '../transport.ts';
 
 const ON_BEHALF_OF = 'varve-on-behalf-of';
 const NODE_ID = 'varve-node-id';
 const CLIENT_ID = 'varve-client-id';
 const LOGIN_ID = 'varve-login-id';
+const CLUSTER_ID = 'varve-cluster-id';
+const PEER_ID = 'varve-peer-id';
 
 export function withHeaders(
   metadata: Metadata,
-  { authorization, clientId, loginId }: CallHeaders,
+  { authorization, clientId, loginId, clusterId, peerId }: CallHeaders,
   { onBehalfOf, nodeId }: Routing = {},
 ): Metadata {
   if (onBehalfOf !== undefined) metadata.set(ON_BEHALF_OF, onBehalfOf);
@@ -19,6 +22,8 @@ export function withHeaders(
   if (authorization !== undefined) metadata.set('authorization', authorization);
   if (clientId) metadata.set(CLIENT_ID, encodeURIComponent(clientId.toWellFormed()));
   if (loginId !== undefined) metadata.set(LOGIN_ID, loginId);
+  if (clusterId) metadata.set(CLUSTER_ID, encodeURIComponent(clusterId));
+  if (peerId !== undefined) metadata.set(PEER_ID, peerId);
   return metadata;
 }
 
@@ -51,21 +56,15 @@ export const credentialsOf = (
   // A proxy may add a line of its own after the caller's.
   forwardedFor: headers.get('x-forwarded-for').join() || undefined,
   forwardedProto: headers.get('x-forwarded-proto').join(),
+  clusterId: unescaped(headers.get(CLUSTER_ID)[0]?.toString() ?? ''),
+  peerId: headers.get(PEER_ID)[0]?.toString(),
   ...clientHeadersOf((name) => headers.get(name)[0]?.toString()),
 });
 
 export const clientHeadersOf = (header: (name: string) => string | undefined): CallHeaders => ({
-  clientId: decoded(header(CLIENT_ID) ?? '').slice(0, MAX_CLIENT_ID),
+  clientId: unescaped(header(CLIENT_ID) ?? '').slice(0, MAX_CLIENT_ID),
   loginId: header(LOGIN_ID),
 });
-
-function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
-}
 
 function connectionOf(session: Http2Session | undefined): Connection {
   if (session === undefined) return { isEncrypted: false };

@@ -10,6 +10,7 @@ import { httpApiSettings } from '../../http/http-config.ts';
 import { kafkaSettings } from '../../kafka/kafka-config.ts';
 import { topicLogDefaultSettings } from '../../log/topic-config.ts';
 import type { LoginConfig } from '../../login/login-config.ts';
+import { checkIdentity } from '../../rpc/identity.ts';
 import type { NodeChannels } from '../../rpc/node-channels.ts';
 import { TlsConnections } from '../../rpc/tls/tls-connections.ts';
 import type {
@@ -44,6 +45,8 @@ export interface ListenersDeps {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly onRefused: OnRefused;
+  /** Asked only while the gRPC listener is open. */
+  identity(): { readonly clusterId: string; readonly nodeId: number };
   beforeScrape(): Promise<void>;
   readiness(): Readiness;
   /** The node if it serves, and otherwise why it does not. */
@@ -178,7 +181,10 @@ export class Listeners {
     this.#forwarder = new Forwarder({ nodeId: broker.nodeId, routes, timers: env.timers, memory });
     const handlers: ServerHandlers = {
       ...this.#forwarder.around(api.handlers),
-      admit: (call) => api.handlers.admit?.(proxies.callerOf(call)),
+      admit: (call) => {
+        checkIdentity(this.#deps.identity(), call, onRefused);
+        return api.handlers.admit?.(proxies.callerOf(call));
+      },
     };
     const options: ListenOptions = {
       ...grpc,

@@ -2,7 +2,13 @@ import type { Timer, Timers } from '../../env/ports.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { checkAdmitted } from '../../rpc/admit.ts';
 import { callerOf } from '../../rpc/callers.ts';
-import { errorOfRpcStatus, rpcStatusOf, rpcStatusOfError } from '../../rpc/error-message.ts';
+import {
+  errorOfRpcStatus,
+  isOfTheWay,
+  rpcStatusOf,
+  rpcStatusOfError,
+} from '../../rpc/error-message.ts';
+import { otherNodeStatus } from '../../rpc/identity.ts';
 import {
   type CallContext,
   type MemoryAccount,
@@ -102,6 +108,8 @@ export class Forwarder {
   #told(status: RpcStatus, { nodeId }: CallContext): RpcStatus {
     if (status.errorCode !== undefined) return status;
     const detail = `node ${this.#deps.nodeId} cannot forward to node ${nodeId}: ${status.message}`;
+    // The caller may be here through a stale name, and reach the node once it resolves that again.
+    if (status.neverSent && isOfTheWay(status)) return otherNodeStatus(detail);
     return rpcStatusOfError(errorOfRpcStatus(status), detail);
   }
 }

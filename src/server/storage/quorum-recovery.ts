@@ -7,9 +7,9 @@ import { emptyImage, type MetadataImage, topicsByName } from '../../metadata/ima
 import { EPOCH_GAP, POSITION_GAP } from '../../metadata/recovery-gaps.ts';
 import { leaderEpoch, type NodeId, partitionName } from '../../model/ids.ts';
 import { encodeSnapshot } from '../../quorum/peers/snapshot-chunks.ts';
-import { isRecoveredFrom, recoveredClusterId } from '../../quorum/recovered-cluster-id.ts';
 import { type Configuration, isVoter, type Member } from '../../raft/configuration.ts';
 import type { Position } from '../../raft/entry.ts';
+import { isRecoveredFrom, recoveredClusterId } from '../../rpc/recovered-cluster-id.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
 import { DataDirectory } from './data-directory.ts';
 

@@ -4,10 +4,18 @@ import { NodeChannels } from '../../../src/rpc/node-channels.ts';
 import { openInProcess } from './in-process/in-process-world.ts';
 import { connectOptions, Recorder, STREAM } from './transport-world.ts';
 
+const channelsOver = (transport, addressOf) =>
+  new NodeChannels(connectOptions, {
+    transport,
+    addressOf,
+    clock: { monotonicMs: () => 0 },
+    clusterId: () => 'own',
+  });
+
 test('calls to one address share a connection, and a node that has moved is found', async () => {
   const { transport, address, timers, streams } = await openInProcess();
   const addresses = new Map([[1, 'nobody-there:1']]);
-  const channels = new NodeChannels(transport, connectOptions, (id) => addresses.get(id));
+  const channels = channelsOver(transport, (id) => addresses.get(id));
   expect(channels.to(nodeId(2))).toBeUndefined();
   const before = channels.to(nodeId(1))!;
   expect(channels.to(nodeId(1))).toBe(before);
@@ -22,7 +30,7 @@ test('calls to one address share a connection, and a node that has moved is foun
 
 test('when they are closed, calls under way end', async () => {
   const { transport, address, timers } = await openInProcess();
-  const channels = new NodeChannels(transport, connectOptions, () => address);
+  const channels = channelsOver(transport, () => address);
   const caller = new Recorder();
   channels.to(nodeId(1))!.stream(STREAM, caller);
   while (timers.turn());
@@ -41,7 +49,7 @@ test('a renewal closes each old connection when its last call has ended', async 
     channel.close = async () => void closed++;
     return channel;
   };
-  const channels = new NodeChannels({ connect }, connectOptions, () => address);
+  const channels = channelsOver({ connect }, () => address);
   const streams = [1, 2].map(() => channels.to(nodeId(1))!.stream(STREAM, new Recorder()));
   channels.renew();
   channels.to(nodeId(1));

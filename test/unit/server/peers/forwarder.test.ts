@@ -136,3 +136,7 @@ test.each([
 ])('a stream for node %i is refused', async (nodeId, code, message) => {
   expect((await forwarded({ nodeId })).client.status).toMatchObject({ code, message });
 });
+
+test('a client whose node cannot be reached from here is told to leave', async () => {
+  expect((await forwarded({ nodeId: 7 })).client.status).toMatchObject({ reason: 'other-node' });
+});

@@ -13,9 +13,13 @@ test('reaches another broker through its peer port, which ordinary clients canno
   const cluster = await ServerCluster.started(1, [1, 2]);
   const peersAt = (port: number) =>
     new NodeChannels(
-      cluster.transport,
       { maxMessageBytes: 1 << 20 },
-      (id) => `${hostOf(id)}:${port}`,
+      {
+        transport: cluster.transport,
+        clock: cluster.clients.env.clock,
+        clusterId: () => cluster.node(1).server!.clusterId,
+        addressOf: (id) => `${hostOf(id)}:${port}`,
+      },
     );
   const brokers = new Map([[2, { nodeId: 2, host: 'outside.test', port: 1, state: 'active' }]]);
   const caller = { principal: 'User:ANONYMOUS', host: '::1', clientId: '' };

@@ -4,7 +4,7 @@ import type { Random } from '../env/ports.ts';
 /**
  * The id of a cluster that is recovered from a lost majority. It is new, so nodes of the old
  * cluster and of a second recovery are strangers to it. It ends with a checksum that covers the old
- * id, so a node can recognize the successor of its own cluster.
+ * id, so nodes and clients can recognize the successor of their own cluster.
  */
 export const recoveredClusterId = (oldId: string, random: Random): string =>
   idOf(oldId, random.bytes(RANDOM_BYTES));

@@ -64,6 +64,7 @@ export class ClusterFaults {
     this.#world.isHealed = true;
     const { cluster, ids, copies } = this.#world;
     copies.endAll();
+    this.#world.names.heal();
     cluster.wires.mend();
     for (const id of ids) {
       const { machine } = cluster.node(id);
@@ -174,6 +175,10 @@ export class ClusterFaults {
       this.#after(random.between(...COPY_RUNS_MS), this.#world.copies.startBeside(id, random));
       return true;
     },
+    'swapped addresses': ({ random, spanMs }) =>
+      this.#world.names.swap(random, (id) => this.#crash(id, 'process', spanMs)),
+    'reused addresses': ({ random, spanMs }) =>
+      this.#world.names.reuse(random, (id) => this.#crash(id, 'process', spanMs)),
     move: ({ id, spanMs }) => {
       // One voter stays, through which a node with an old list finds the others.
       if (id === 3 || !this.#crash(id, 'process', spanMs)) return false;

@@ -1,6 +1,7 @@
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import type { Carelessness } from './careless-nodes.ts';
 import type { SickKind } from './sick-nodes.ts';
+import type { AddressKind } from './stale-names.ts';
 
 export const VOTERS = [1, 2, 3];
 
@@ -59,7 +60,7 @@ export const FAULT_KINDS = [
   'move',
 ] as const;
 
-export type FaultKind = (typeof FAULT_KINDS)[number] | SickKind | 'wrong clock';
+export type FaultKind = (typeof FAULT_KINDS)[number] | SickKind | AddressKind | 'wrong clock';
 
 const FLIPS: readonly FaultKind[] = ['flipped bit', 'flipped bit before a blackout'];
 const ACCIDENTS: readonly FaultKind[] = ['copies apart', 'copy beside', 'move'];

@@ -5,6 +5,7 @@ import { type ClusterPlan, drawPlan } from './cluster-plan.ts';
 import { ClusterTotals, SEEDS_FOR_TOTALS } from './cluster-totals.ts';
 import { type ClusterResult, runPlan, voidReason } from './run-cluster-seed.ts';
 import { withSickNodes } from './sick-nodes.ts';
+import { withStaleNames } from './stale-names.ts';
 import { withUnaskedWipes } from './unasked-wipe.ts';
 
 /** Whole clusters and those who use them. */
@@ -12,7 +13,8 @@ export const clusterSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   name: 'cluster',
   seedsForTotals: SEEDS_FOR_TOTALS,
   makeTotals: () => new ClusterTotals(),
-  drawPlan: (seed) => withCarelessNodes(withUnaskedWipes(withSickNodes(drawPlan(seed)))),
+  drawPlan: (seed) =>
+    withStaleNames(withCarelessNodes(withUnaskedWipes(withSickNodes(drawPlan(seed))))),
   runPlan,
   voidReason,
   minimise: async (plan, runs, fails) => {

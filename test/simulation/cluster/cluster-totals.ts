@@ -2,6 +2,7 @@ import { FAULT_KINDS } from './cluster-plan.ts';
 import { HEALTH_COUNTS } from './health-checks.ts';
 import type { ClusterResult } from './run-cluster-seed.ts';
 import { SICK_KINDS } from './sick-nodes.ts';
+import { ADDRESS_KINDS } from './stale-names.ts';
 
 /** After so many seeds all that is needed has to have occurred. */
 export const SEEDS_FOR_TOTALS = 100;
@@ -11,6 +12,7 @@ export const ALL_FAULTS: readonly string[] = FAULT_KINDS.map((kind) => `fault ${
 const NEEDED: readonly string[] = [
   ...ALL_FAULTS,
   ...SICK_KINDS.map((kind) => `fault ${kind}`),
+  ...ADDRESS_KINDS.map((kind) => `fault ${kind}`),
   'fault wrong clock',
   'a broker is degraded',
   'a broker is no longer degraded',

@@ -7,6 +7,7 @@ import { type ClusterPlan, type ClusterShape, VOTERS } from './cluster-plan.ts';
 import { flipBit, newPlaces, oldPlaces } from './flip-bit.ts';
 import { FolderCopies } from './folder-copies.ts';
 import { RiskyTopic } from './risky-topic.ts';
+import { StaleNames } from './stale-names.ts';
 import { UndeletedTopic } from './undeleted-topic.ts';
 
 /**
@@ -27,6 +28,7 @@ export class ClusterWorld {
   /** Nodes that run on a disk which the cluster may refuse. */
   readonly refusable = new Set<number>();
   readonly copies: FolderCopies = new FolderCopies(this);
+  readonly names: StaleNames = new StaleNames(this);
   readonly risky: RiskyTopic;
   readonly undeleted: UndeletedTopic;
   readonly #shape: ClusterShape;

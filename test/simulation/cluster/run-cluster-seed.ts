@@ -52,6 +52,7 @@ export async function runPlan(
   loadOf: (world: ClusterWorld) => ClusterLoad = recordsLoad,
 ): Promise<ClusterResult> {
   const world = new ClusterWorld(plan, print);
+  world.names.prepare(plan);
   const faults = new ClusterFaults(world);
   const load = loadOf(world);
   const health = new HealthChecks(world);
@@ -69,6 +70,8 @@ export async function runPlan(
     process.off('unhandledRejection', onRejection);
     forgetDeadProcesses();
   }
+  for (const problem of world.names.findings())
+    failures.unshift({ checker: 'nothing reaches another cluster', problem });
   for (const error of cluster.errors)
     failures.push({ checker: 'no error', problem: textOf(error) });
   const { acknowledged, operations } = load;

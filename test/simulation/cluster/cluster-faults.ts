@@ -64,7 +64,6 @@ export class ClusterFaults {
     this.#world.isHealed = true;
     const { cluster, ids, copies } = this.#world;
     copies.endAll();
-    this.#world.names.heal();
     cluster.wires.mend();
     for (const id of ids) {
       const { machine } = cluster.node(id);

@@ -12,8 +12,10 @@ export type AddressKind = (typeof ADDRESS_KINDS)[number];
 
 /** The machine of the second cluster. Those of copies begin above it. */
 const OTHER = 9;
-/** How long names give their old answers after the nodes have started again. */
-const STALE_MS = [500, 15_000] as const;
+/** The load has made its topics by then, and the first fault is due. */
+const TOPICS_MS = 1_000;
+/** How long names give their old answers. That may outlast the storm. */
+const STALE_MS = [500, 10_000] as const;
 
 /** Gives two of three seeds up to three of these faults. */
 export function withStaleNames(plan: ClusterPlan): ClusterPlan {
@@ -62,6 +64,8 @@ export class StaleNames {
     const id = ids[seed % ids.length]!;
     const own = { 'node.id': `${id}`, 'controller.quorum.voters': `${id}@${hostOf(OTHER)}:9093` };
     void cluster.start(OTHER, own);
+    // In the storm, often no node runs that could tell the topics.
+    cluster.scheduler.after(TOPICS_MS, () => this.#copyTopics());
   }
 
   /** @param restart crashes a node, and starts it later */
@@ -76,16 +80,12 @@ export class StaleNames {
 
   /** The second cluster gets the addresses of one node, or of all. */
   reuse(random: SimulatedRandom, restart: (id: number) => void): boolean {
-    if (!this.#copyTopics()) return false;
+    if (this.#world.cluster.node(OTHER).server === undefined) return false;
+    this.#copyTopics();
     const { ids } = this.#world;
     for (const id of random.pick([ids, [random.pick(ids)]]))
       this.#mislead(id, OTHER, random, restart);
     return true;
-  }
-
-  /** All names are right again. Connections that were made meanwhile stay where they are. */
-  heal(): void {
-    this.#names?.stale.clear();
   }
 
   /** What has reached the second cluster. */
@@ -116,11 +116,10 @@ export class StaleNames {
     this.#world.cluster.scheduler.after(random.between(...STALE_MS), () => stale.delete(id));
   }
 
-  /** False if no node can tell the topics now. */
-  #copyTopics(): boolean {
+  #copyTopics(): void {
     const { cluster, ids } = this.#world;
     const server = ids.map((id) => cluster.nodes.get(id)?.server).find(Boolean);
-    if (server === undefined || cluster.node(OTHER).server === undefined) return false;
+    if (server === undefined || cluster.node(OTHER).server === undefined) return;
     const topics = liveTopics(server.image)
       .filter(({ name }) => !name.startsWith('__') && !this.#topics!.has(name))
       .map(({ name, partitions }) => {
@@ -134,6 +133,5 @@ export class StaleNames {
     void call(channel, adminMethods.createTopics, request, { timeoutMs: 10_000 }).finally(() =>
       channel.close(),
     );
-    return true;
   }
 }

@@ -1,8 +1,8 @@
 import type { Logins } from '../login/logins.ts';
 import type { Caller } from '../model/caller.ts';
+import type { RequestMemory } from '../rpc/memory/request-memory.ts';
 import type { AccessControl } from './access/access-control.ts';
 import type { BrokerServices } from './broker-services.ts';
-import type { MemoryBudget } from './limits/memory-budget.ts';
 import type { RefusalLog } from './monitoring/refusal-log.ts';
 import { type AccessUseCases, accessUseCases } from './use-cases/access.ts';
 import { type BackupUseCases, backupUseCases } from './use-cases/backup.ts';
@@ -80,7 +80,7 @@ export interface BrokerApi {
   /** The listeners charge bytes and connections, and make their clients wait. */
   readonly quotas: Pick<AccessControl, 'charge' | 'rateOf'>;
   /** The listeners charge what arrives and leaves, and read no further while it is used up. */
-  readonly memory: MemoryBudget;
+  readonly memory: RequestMemory;
   readonly refusals: RefusalLog;
   /** Reports an error that no use case expected. The listener answers UNKNOWN_SERVER_ERROR. */
   reportUnexpected(what: string, err: unknown): void;

@@ -4,6 +4,7 @@ import { copyRateSetting } from '../replication/dynamic-settings.ts';
 /** Limits and defaults of the use cases. */
 export interface BrokerConfig {
   readonly requestMemoryBytes: number;
+  readonly keyCacheBytes: number;
   readonly fetchSessionsMax: number;
   readonly fetchSessionPartitionsMax: number;
   readonly deleteTopicEnabled: boolean;
@@ -30,9 +31,15 @@ const REPLICA_SELECTORS = [
 export const brokerSettings: SettingGroup<BrokerConfig> = {
   requestMemoryBytes: setting.bytes({
     key: 'queued.max.request.bytes',
-    default: 256 * 1024 * 1024,
+    default: 384 * 1024 * 1024,
     min: 1024 * 1024,
-    doc: 'What all requests and responses may take in memory at a time: arriving, being worked on, waiting to be sent, and 16 KiB for each call that is open. Above it, the broker refuses produce requests with BROKER_OVERLOADED. At 125 % it ends streams that send more. At 150 % it ends the streams whose clients have left a response unread longest. Unread responses of unary calls and of HTTP may take half; beyond that, the program with most of them loses its oldest.',
+    doc: 'What all requests and responses may take in memory at a time: arriving, being worked on, waiting to be sent, and 16 KiB for each call that is open. Above three quarters of it, the broker refuses produce requests with BROKER_OVERLOADED, and above seven eighths it ends streams that send more. Unread requests may take a quarter, and unread responses five eighths; beyond that, the program with most of them loses its oldest call. It should hold three requests of the largest size.',
+  }),
+  keyCacheBytes: setting.bytes({
+    key: 'key.cache.bytes',
+    default: 32 * 1024 * 1024,
+    min: 0,
+    doc: 'Memory for the records that reads by key have needed lately.',
   }),
   fetchSessionsMax: setting.int({
     key: 'max.incremental.fetch.session.cache.slots',

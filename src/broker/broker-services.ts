@@ -28,6 +28,7 @@ import type { LogEndRequest } from '../replication/log-ends.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
 import { ReplicaManager } from '../replication/replica-manager.ts';
 import type { RepairService } from '../rpc/generated/varve/internal/v1/repair.ts';
+import { RequestMemory } from '../rpc/memory/request-memory.ts';
 import type { Channel } from '../rpc/transport.ts';
 import type { AuditLog } from '../telemetry/audit-log.ts';
 import type { Background } from '../telemetry/background.ts';
@@ -55,7 +56,6 @@ import { KeyWaits } from './keys/key-waits.ts';
 import { NO_ERASING } from './keys/keyed-writes.ts';
 import { RecordCache } from './keys/record-cache.ts';
 import { ClientReads } from './limits/client-reads.ts';
-import { MemoryBudget } from './limits/memory-budget.ts';
 import { BrokerMeters } from './monitoring/broker-meters.ts';
 import { PartitionMeters } from './monitoring/partition-meters.ts';
 import { RefusalLog } from './monitoring/refusal-log.ts';
@@ -181,7 +181,7 @@ export interface BrokerServices extends BrokerDeps, BrokerSettings {
   readonly judgedChanges: { readonly rights: SerialQueue; readonly settings: SerialQueue };
   /** When the controller last answered a heartbeat. Infinite on a node that sends none. */
   controllerHeardMs(): number;
-  readonly memory: MemoryBudget;
+  readonly memory: RequestMemory;
   readonly meters: BrokerMeters;
   readonly partitionMeters: PartitionMeters;
   readonly keyWaits: KeyWaits;
@@ -236,7 +236,7 @@ export function makeServices(
     deps.logs.liveLogs(),
   );
   const meters = new BrokerMeters(metrics, clock, byPartition);
-  const memory = new MemoryBudget(config.requestMemoryBytes);
+  const memory = new RequestMemory(config.requestMemoryBytes, deps.timers);
   const groups = new GroupCoordinator(deps.groupConfig, {
     ...deps,
     access,
@@ -397,7 +397,7 @@ export function makeServices(
     shareSessions: new ShareSessions({ ...deps, replicas, queues }),
     partitionMeters: byPartition,
     keyWaits: new KeyWaits({ ...deps, replicas }),
-    recordCache: new RecordCache(memory.limitBytes / 4),
+    recordCache: new RecordCache(config.keyCacheBytes),
     keyReads: readTurns(() => new ClientReads(2 * 1024 ** 2, memory, deps)),
     fetchReads: new ClientReads(4 * 1024 ** 2, memory, deps),
     listings,

@@ -66,8 +66,8 @@ export class Gateway {
 
   constructor({ memoryBytes }: GatewayConfig, node: GatewayNode) {
     this.#node = node;
-    this.#writes = new RunningWrites(node.requestMemoryBytes);
-    this.#responses = new LargeResponses(node.requestMemoryBytes, node.env.timers);
+    this.#writes = new RunningWrites(node.memory);
+    this.#responses = new LargeResponses(node.memory);
     this.#clients = new Clients(node, this.#writes, TIMEOUT_MS);
     this.#sessions = new Sessions(memoryBytes, node.env.random, () => this.#reads.dropIdle());
     this.#reads = new TopicReads(this.#sessions);

@@ -31,7 +31,6 @@ import { FetchStream } from './fetch-stream.ts';
 import { groupCalls } from './group-handlers.ts';
 import { GroupStream } from './group-stream.ts';
 import type { GrpcConfig } from './grpc-config.ts';
-import { itemMemoryOf } from './item-memory.ts';
 import { ItemStream } from './item-stream.ts';
 import { appendService, readService } from './key-services.ts';
 import { LoginGate } from './login-gate.ts';
@@ -114,8 +113,7 @@ export class GrpcApi {
       fetchMethod,
       (stream, caller) => new FetchStream(config, env, broker, caller, stream),
     );
-    const memory = itemMemoryOf(broker.memory.limitBytes);
-    const itemDeps = { ...env, broker, memory, maxUnansweredBytes: config.produceCreditBytes };
+    const itemDeps = { ...env, broker, maxUnansweredBytes: config.produceCreditBytes };
     this.#serve(
       keyMethods.append,
       (stream, caller) =>

@@ -2,9 +2,9 @@ import type { BrokerApi } from '../broker/broker-api.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import type { Caller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
+import { type MemoryOwner, memoryOwnerOf } from '../model/memory-pool.ts';
 import { rpcStatusOf } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
-import { type ItemMemory, PoolShare } from './item-memory.ts';
 import { Throttle } from './throttle.ts';
 
 /** The responses of one turn share a message of about this size. */
@@ -19,13 +19,18 @@ const ITEMS_PER_TURN = 64;
 /** What a read costs is known only afterwards, so few run at a time under a quota. */
 const READS_UNDER_QUOTA = 2;
 
+/**
+ * A stream may always hold this much, and need as much again to run, so streams that are stuck or
+ * throttled lock nobody out. No item may need more to run: nothing would wake its stream.
+ */
+export const OWN_BYTES: number = 16 * 1024;
+
 export interface ItemStreamDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly broker: BrokerApi;
   readonly caller: Caller;
   readonly maxUnansweredBytes: number;
-  readonly memory: ItemMemory;
 }
 
 interface ItemWait {
@@ -50,7 +55,7 @@ export interface ItemService<Request, Item, Result, Response> {
   itemsOf(request: Request): readonly Item[];
   /** The memory that an item takes until it is answered. */
   bytesOf(item: Item): number;
-  /** What it needs beyond that while it runs; at most 16 KiB (see `item-memory.ts`). */
+  /** What it needs beyond that while it runs; at most `OWN_BYTES`. */
   runningBytesOf(item: Item): number;
   /** Begins what an item must wait for before it runs; undefined if there is nothing. */
   wait?(item: Item): ItemWait | undefined;
@@ -72,9 +77,10 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
   readonly #throttle: Throttle;
   readonly #waits = new Set<ItemWait>();
   readonly #ready: Sized<Item>[] = [];
-  /** The items that are ready or run. Parked ones count in the node's state. */
-  readonly #held: PoolShare;
-  readonly #runningShare: PoolShare;
+  readonly #owner: MemoryOwner;
+  /** Of the items that are ready or run. Parked ones count in the node's state. */
+  #heldBytes = 0;
+  #runningBytes = 0;
   /** Set while the items of a request that did not fit are worked off. */
   #overload: ApiError | undefined;
   #responses: Result[] = [];
@@ -98,8 +104,7 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
     this.#service = service;
     this.#stream = stream;
     this.#deps = deps;
-    this.#held = new PoolShare(deps.memory.unanswered);
-    this.#runningShare = new PoolShare(deps.memory.running);
+    this.#owner = memoryOwnerOf(deps.caller);
     const key = service.read === undefined ? 'producer_byte_rate' : 'consumer_byte_rate';
     this.#throttle = new Throttle(
       deps.caller,
@@ -149,14 +154,14 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
     this.#isClosed = true;
     this.#throttle.close();
     for (const wait of this.#waits) wait.cancel();
-    for (const sized of this.#ready.splice(0)) this.#held.add(-sized.bytes);
+    for (const sized of this.#ready.splice(0)) this.#hold(-sized.bytes);
   }
 
   #admit(sized: Sized<Item>): void {
     try {
       const wait = this.#service.wait?.(sized.item);
       if (wait !== undefined) void this.#park(sized, wait);
-      else if (this.#held.tryTake(sized.bytes)) this.#ready.push(sized);
+      else if (this.#tryHold(sized.bytes)) this.#ready.push(sized);
       else {
         this.#overload ??= overloaded();
         this.#failed(sized, this.#overload);
@@ -166,12 +171,40 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
     }
   }
 
+  #tryHold(bytes: number): boolean {
+    const { queued, activeBytes, runningBytes } = this.#deps.broker.memory;
+    // The size of a first item does not decide, or small ones would keep a large one out.
+    const fits =
+      this.#heldBytes + bytes <= OWN_BYTES ||
+      (activeBytes < runningBytes && queued.admits(this.#owner, this.#heldBytes === 0 ? 1 : bytes));
+    if (fits) this.#hold(bytes);
+    return fits;
+  }
+
+  /** Negative to give back. */
+  #hold(bytes: number): void {
+    const { memory } = this.#deps.broker;
+    this.#heldBytes += bytes;
+    memory.queued.add(this, this.#owner, bytes);
+    if (bytes > 0) memory.hold(bytes);
+    else memory.give(-bytes);
+  }
+
+  /** An append needs memory once more for its batch, so some stays free. */
+  #tryRun(bytes: number): boolean {
+    const { memory } = this.#deps.broker;
+    if (this.#runningBytes + bytes <= OWN_BYTES) memory.hold(bytes);
+    else if (!memory.tryTake(bytes, memory.stepBytes)) return false;
+    this.#runningBytes += bytes;
+    return true;
+  }
+
   async #park(sized: Sized<Item>, wait: ItemWait): Promise<void> {
     this.#waits.add(wait);
     try {
       await wait.ended.finally(() => this.#waits.delete(wait));
       if (this.#isClosed) return;
-      this.#held.add(sized.bytes);
+      this.#hold(sized.bytes);
       this.#ready.push(sized);
     } catch (error) {
       this.#failed(sized, error);
@@ -193,8 +226,10 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
       this.#failed(sized, error);
     }
     this.#running--;
-    this.#runningShare.add(-this.#service.runningBytesOf(sized.item));
-    this.#held.add(-sized.bytes);
+    const runningBytes = this.#service.runningBytesOf(sized.item);
+    this.#runningBytes -= runningBytes;
+    this.#deps.broker.memory.give(runningBytes);
+    this.#hold(-sized.bytes);
     this.#proceed();
   }
 
@@ -238,7 +273,7 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
       this.#share > 0 &&
       this.#running < most &&
       !this.#throttle.isWaiting &&
-      this.#runningShare.tryTake(this.#service.runningBytesOf(this.#ready[0]!.item))
+      this.#tryRun(this.#service.runningBytesOf(this.#ready[0]!.item))
     ) {
       if (--this.#share === 0) this.#deps.timers.nextTurn(this.#nextShare);
       void this.#run(this.#ready.shift()!);
@@ -260,7 +295,7 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
       (end.error !== Errors.BROKER_STOPPING || this.#throttle.isWaiting)
     )
       for (const sized of this.#ready.splice(0)) {
-        this.#held.add(-sized.bytes);
+        this.#hold(-sized.bytes);
         this.#respond(sized, this.#service.refused(sized.item, end));
       }
     if (this.#keepsUp) this.#runReady();
@@ -271,7 +306,7 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
       return;
     }
     // A refused request must be decoded, too, which takes time from those that are served.
-    if (this.#held.isEmpty) this.#overload = undefined;
+    if (this.#heldBytes === 0) this.#overload = undefined;
     const mustPause =
       this.#overload !== undefined ||
       this.#end instanceof ApiError ||

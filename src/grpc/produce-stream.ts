@@ -1,6 +1,6 @@
 import type { BrokerApi, UseCases } from '../broker/broker-api.ts';
 import { ITEM_OVERHEAD_BYTES, type ProduceResult } from '../broker/produce/produce.ts';
-import type { Clock, Timer, Timers } from '../env/ports.ts';
+import type { Clock, Timers } from '../env/ports.ts';
 import type { Caller } from '../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { RequiredAcks } from '../replication/partition.ts';
@@ -39,7 +39,6 @@ interface Unanswered {
 export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   readonly #config: GrpcConfig;
   readonly #clock: Clock;
-  readonly #timers: Timers;
   readonly #broker: BrokerApi;
   readonly #useCases: UseCases;
   readonly #stream: TypedStream<ProduceResponse>;
@@ -49,7 +48,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   #unansweredRequests = 0;
   #isBackpressured = false;
   /** Runs while the stream reads nothing from a client that was refused. */
-  #holdOffTimer: Timer | undefined;
+  #endHoldOff: (() => void) | undefined;
   #paused = false;
   #ended = false;
   #stopReason: ApiError | undefined;
@@ -64,7 +63,6 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   ) {
     this.#config = config;
     this.#clock = env.clock;
-    this.#timers = env.timers;
     this.#broker = broker;
     this.#useCases = broker.as(caller);
     this.#stream = stream;
@@ -152,7 +150,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   onClose(): void {
     this.#closed = true;
     this.#throttle.close();
-    this.#endHoldOff();
+    this.#endHoldOff?.();
   }
 
   #respond(request: Unanswered, results: readonly ProduceResult[]): void {
@@ -175,21 +173,16 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
    * --overload` shows it).
    */
   #holdOff(): void {
-    if (this.#holdOffTimer !== undefined) return;
-    this.#holdOffTimer = this.#timers.after(HOLD_OFF_MS, this.#readAgain);
-    this.#broker.memory.whenAvailable(this.#readAgain);
+    const { memory } = this.#broker;
+    this.#endHoldOff ??= memory.wait({
+      maxMs: HOLD_OFF_MS,
+      tryBegin: () => !memory.isShort,
+      proceed: () => {
+        this.#endHoldOff = undefined;
+        this.#regulate();
+      },
+    });
   }
-
-  #endHoldOff(): void {
-    this.#holdOffTimer?.cancel();
-    this.#holdOffTimer = undefined;
-    this.#broker.memory.stopWaiting(this.#readAgain);
-  }
-
-  readonly #readAgain = (): void => {
-    this.#endHoldOff();
-    this.#regulate();
-  };
 
   /**
    * Turns plain records into batches.
@@ -217,7 +210,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   #regulate(): void {
     const mustPause =
       this.#stopReason !== undefined ||
-      this.#holdOffTimer !== undefined ||
+      this.#endHoldOff !== undefined ||
       this.#isBackpressured ||
       this.#throttle.isWaiting ||
       this.#unansweredBytes >= this.#config.produceCreditBytes;

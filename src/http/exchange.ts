@@ -4,11 +4,10 @@ import type { Timer, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { MemoryOwner } from '../model/memory-pool.ts';
 import { CALLER_GONE } from '../rpc/error-message.ts';
-import type { ArrivalTurns } from '../rpc/grpc/arrival-turns.ts';
 import { SendQueue, type UnsentMessages } from '../rpc/grpc/unsent-messages.ts';
-import { MemoryCharge } from '../rpc/memory-charge.ts';
+import { MemoryCharge } from '../rpc/memory/memory-charge.ts';
 import type { CallLimits, ListenOptions } from '../rpc/transport.ts';
-import { BodyTurn } from './body-turn.ts';
+import { BodyArrival } from './body-arrival.ts';
 import { type Headers, HttpError } from './connect-errors.ts';
 
 export type HttpLimits = CallLimits &
@@ -30,7 +29,7 @@ export class Exchange {
   readonly #aborter = new AbortController();
   #deadline: Timer | undefined;
   readonly #charge: MemoryCharge;
-  #turn: BodyTurn | undefined;
+  #arrival: BodyArrival | undefined;
   #isBodyLate = false;
 
   constructor(
@@ -124,7 +123,7 @@ export class Exchange {
   }
 
   /** Charges only what arrives, and keeps no pieces, as each would cost many times a byte. */
-  async body(turns: ArrivalTurns): Promise<Buffer> {
+  async body(): Promise<Buffer> {
     const { request, signal } = this;
     const { maxMessageBytes, messageTimeoutMs, memory } = this.#limits;
     const maxBytes = Number(request.headers['content-length'] ?? maxMessageBytes);
@@ -133,21 +132,20 @@ export class Exchange {
     let length = 0;
     const arrived = Promise.withResolvers<void>();
     const refuse = (): void => this.abort(this.#overloaded('the body did not get its turn'));
-    const turn = new BodyTurn({
+    const arrival = new BodyArrival({
       request,
-      turns,
+      memory,
       charge: this.#charge,
-      pool: memory.unreadRequests,
-      ownerOf: () => this.#sendQueue.ownerOf!(),
+      ownerOf: () => this.#sendQueue.ownerOf(),
       refuse,
     });
-    this.#turn = turn;
+    this.#arrival = arrival;
     const onData = (piece: Buffer): void => {
       try {
         signal.throwIfAborted();
         const needed = length + piece.length;
         if (needed > maxBytes) throw this.tooLarge();
-        if (!turn.admits(piece, length, maxBytes)) return;
+        if (!arrival.admits(piece, length, maxBytes)) return;
         if (needed > body.length) {
           const capacity = Math.min(2 * needed, maxBytes);
           this.hold(capacity - body.length);
@@ -160,7 +158,7 @@ export class Exchange {
     };
     const timer = this.#timers.after(messageTimeoutMs, () => {
       // The delay is not the client's fault then, and it should repeat the request.
-      if (turn.hasWaited) return refuse();
+      if (arrival.hasWaited) return refuse();
       this.noteRefusal('grpc.message.timeout.ms');
       this.#isBodyLate = true;
       this.endKeepAlive();
@@ -218,7 +216,7 @@ export class Exchange {
   #release(): void {
     this.#deadline?.cancel();
     this.#charge.giveBack();
-    this.#turn?.end();
+    this.#arrival?.end();
   }
 
   #overloaded(detail: string): ApiError {

@@ -14,7 +14,6 @@ import { memoryOwnerOf } from '../model/memory-pool.ts';
 import { recordMethods } from '../rpc/api/record-service.ts';
 import { isOutcome } from '../rpc/error-message.ts';
 import type { ReadRequest } from '../rpc/generated/varve/records/v1/records.ts';
-import { ArrivalTurns } from '../rpc/grpc/arrival-turns.ts';
 import { STALL_TICKS, UnsentMessages } from '../rpc/grpc/unsent-messages.ts';
 import { malformedRequest } from '../rpc/method.ts';
 import { toBytes } from '../rpc/plain-bytes.ts';
@@ -53,7 +52,6 @@ export class HttpApi {
   readonly #credentials: CredentialsReader;
   readonly #slices: TimeSlices;
   readonly #unsent: UnsentMessages;
-  readonly #turns: ArrivalTurns;
   /** zlib gets one thread of the pool, which the disk needs too. */
   readonly #zlib = new SerialQueue();
   readonly #open = new Map<Socket, Set<Exchange>>();
@@ -66,7 +64,6 @@ export class HttpApi {
     this.#credentials = new CredentialsReader(deps.proxies);
     this.#slices = new TimeSlices(deps.clock, deps.timers);
     this.#unsent = new UnsentMessages(deps.limits);
-    this.#turns = new ArrivalTurns(deps.limits.memory, deps.timers);
     this.#stalls = new PeriodicTask(deps, {
       name: 'end stalled readers',
       intervalMs: deps.limits.stalledReaderMs / STALL_TICKS,
@@ -219,7 +216,7 @@ export class HttpApi {
   }
 
   async #body(exchange: Exchange, { isGzipped }: RequestHead): Promise<Buffer> {
-    let body = await exchange.body(this.#turns);
+    let body = await exchange.body();
     if (isGzipped && body.length > 0) {
       body = await this.#inZlib(exchange, () => this.#unpack(exchange, body));
       exchange.hold(body.length);

@@ -3,10 +3,8 @@ import type { ConnectionDeps } from './connection-ports.ts';
 
 /** The limits are checked this many times within the shortest of them. */
 const CHECKS_PER_LIMIT = 4;
-/** How long a response may stay unread while memory is short, as other clients then wait for it. */
-const STALLED_WHILE_SHORT_MS = 5_000;
 
-type Deps = Pick<ConnectionDeps, 'clock' | 'timers' | 'config' | 'broker'>;
+type Deps = Pick<ConnectionDeps, 'clock' | 'timers' | 'config'>;
 
 export interface TimedConnection {
   isThrottled(): boolean;
@@ -35,7 +33,7 @@ export class ConnectionTimeouts {
     this.#deps = deps;
     this.#connection = connection;
     this.#activeMs = this.#frameSinceMs = this.#unsentSinceMs = this.#nowMs;
-    this.watch();
+    this.#watch();
   }
 
   get hasUnsent(): boolean {
@@ -78,16 +76,15 @@ export class ConnectionTimeouts {
     this.#unsentSinceMs = this.#nowMs;
   }
 
-  /** Plans the next check. Call it when the socket is full, as a shorter limit applies then. */
-  watch(): void {
+  /** Plans the next check. */
+  #watch(): void {
     if (this.#isStopped) return;
     const { connectionIdleMs, requestTimeoutMs, stalledReaderMs } = this.#deps.config;
-    const unreadMs = this.#unsent > 0 ? STALLED_WHILE_SHORT_MS : Number.POSITIVE_INFINITY;
-    const shortestMs = Math.min(connectionIdleMs, requestTimeoutMs, stalledReaderMs, unreadMs);
+    const shortestMs = Math.min(connectionIdleMs, requestTimeoutMs, stalledReaderMs);
     this.#timer?.cancel();
     this.#timer = this.#deps.timers.after(Math.ceil(shortestMs / CHECKS_PER_LIMIT), () => {
       const limit = this.#exceeded(this.#nowMs);
-      if (limit === null) this.watch();
+      if (limit === null) this.#watch();
       else this.#connection.end(limit);
     });
   }
@@ -103,11 +100,8 @@ export class ConnectionTimeouts {
 
   #exceeded(nowMs: number): string | null {
     const { connectionIdleMs, requestTimeoutMs, stalledReaderMs } = this.#deps.config;
-    if (this.#unsent > 0) {
-      const isShort = !this.#deps.broker.memory.hasCapacity;
-      const limitMs = isShort ? Math.min(STALLED_WHILE_SHORT_MS, stalledReaderMs) : stalledReaderMs;
-      return nowMs - this.#unsentSinceMs >= limitMs ? 'kafka.stalled.reader.ms' : null;
-    }
+    if (this.#unsent > 0)
+      return nowMs - this.#unsentSinceMs >= stalledReaderMs ? 'kafka.stalled.reader.ms' : null;
     // Nobody waits for the requests of a client that has gone, and they hold memory.
     if (this.#connection.isThrottled())
       return nowMs - this.#goneSinceMs >= requestTimeoutMs ? 'kafka.request.timeout.ms' : null;

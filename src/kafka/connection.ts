@@ -4,8 +4,9 @@ import { CorruptError } from '../codec/reader.ts';
 import { nextTurn } from '../env/abortable.ts';
 import type { Timer } from '../env/ports.ts';
 import { ANONYMOUS, type Caller } from '../model/caller.ts';
-import { evictUntilWithinLimit, memoryOwnerOf } from '../model/memory-pool.ts';
+import { type MemoryOwner, memoryOwnerOf } from '../model/memory-pool.ts';
 import { CALLER_GONE } from '../rpc/error-message.ts';
+import { Backlog } from '../rpc/memory/backlog.ts';
 import type { OpenRequest, RunRequest } from './api.ts';
 import { ConnectionLogin, MAX_LOGIN_BYTES } from './connection-login.ts';
 import type { ConnectionDeps, Wire } from './connection-ports.ts';
@@ -49,9 +50,10 @@ export class Connection {
   #begun = 0;
   /** A request that waits for memory before it is decoded. */
   #waiting: OpenedSlot | null = null;
-  #waitsForMemory = false;
-  /** Stands for this connection in the pool of unread requests. */
-  readonly #unread = { destroy: () => this.#refuse('queued.max.request.bytes') };
+  /** Set while it waits for memory. */
+  #stopWaiting: (() => void) | undefined;
+  readonly #unread: Backlog;
+  readonly #unsent: Backlog;
   #isWireFull = false;
   #isClosed = false;
   /**
@@ -70,7 +72,10 @@ export class Connection {
   constructor(wire: Wire, deps: ConnectionDeps) {
     this.#wire = wire;
     this.#deps = deps;
-    this.#intake = new FrameIntake(deps.config.maxRequestBytes, deps.broker.memory);
+    const { memory } = deps.broker;
+    this.#intake = new FrameIntake(deps.config.maxRequestBytes, memory);
+    this.#unread = new Backlog(memory, 'unread', this.#ownerOf, this.#refuseForMemory);
+    this.#unsent = new Backlog(memory, 'unsent', this.#ownerOf, this.#refuseForMemory);
     this.#timeouts = new ConnectionTimeouts(deps, {
       isThrottled: () => this.#throttle.isOn,
       hasRequests: () => this.#slots.length > 0,
@@ -121,16 +126,8 @@ export class Connection {
    * ahead. Each connection holds only a few chunks, but thousands may be paused at once.
    */
   chargeUnread(): void {
-    const pool = this.#deps.broker.memory.unreadRequests;
-    const bytes = this.#isClosed ? 0 : this.#intake.restBytes + this.#wire.bufferedBytes;
-    if (bytes === 0) return void pool.release(this.#unread);
-    const { principal = ANONYMOUS, clientId = '' } = this.#client?.caller ?? {};
-    pool.reserve(
-      this.#unread,
-      memoryOwnerOf({ principal, clientId, host: this.#deps.peer }),
-      bytes,
-    );
-    evictUntilWithinLimit(pool);
+    this.#unread.set(this.#intake.restBytes + this.#wire.bufferedBytes);
+    this.#unread.enforce();
   }
 
   /** The socket can take more bytes again. */
@@ -216,7 +213,7 @@ export class Connection {
 
   #mayTake(): boolean {
     if (this.#isClosed || this.#isStopping || this.#refusal !== null) return false;
-    if (this.#isWireFull || this.#waitsForMemory || this.#throttle.isOn) return false;
+    if (this.#isWireFull || this.#stopWaiting || this.#throttle.isOn) return false;
     // A step of a login decides what the next frame may be.
     if (this.#slots.at(-1)?.api.role === 'sasl') return false;
     return this.#slots.length < this.#deps.config.pipelinedRequests;
@@ -225,26 +222,35 @@ export class Connection {
   #waitForMemory(): void {
     const { memory } = this.#deps.broker;
     const heldBytes = this.#intake.heldBytes + (this.#waiting?.slot.heldBytes ?? 0);
-    // Waiting would never end if half of the budget is free and still too little, or if the waiting
-    // connections hold that half themselves.
-    if (memory.hasCapacity || !memory.whenAvailable(this.#onMemoryAvailable, heldBytes)) {
-      this.#refuse('queued.max.request.bytes');
+    // Waiting would never end if memory is not short and still too little, or if the waiting
+    // connections keep it short themselves.
+    if (!memory.isShort || (heldBytes > 0 && !memory.queued.admits(this.#ownerOf(), heldBytes))) {
+      this.#refuseForMemory();
       return;
     }
-    this.#waitsForMemory = true;
+    memory.queued.add(this, this.#ownerOf(), heldBytes);
+    this.#stopWaiting = memory.wait({
+      tryBegin: () => !memory.isShort,
+      proceed: () => {
+        this.#endWait();
+        this.#proceed();
+      },
+    });
     this.#timeouts.waitsForMemory();
   }
 
-  /**
-   * The memory budget calls this while another connection gives memory back. The work waits for the
-   * next turn, so that it does not run inside that connection's code.
-   */
-  readonly #onMemoryAvailable = (): void => {
-    this.#deps.timers.nextTurn(() => {
-      this.#waitsForMemory = false;
-      this.#proceed();
-    });
+  #endWait(): void {
+    this.#stopWaiting?.();
+    this.#stopWaiting = undefined;
+    this.#deps.broker.memory.queued.release(this);
+  }
+
+  readonly #ownerOf = (): MemoryOwner => {
+    const { principal = ANONYMOUS, clientId = '' } = this.#client?.caller ?? {};
+    return memoryOwnerOf({ principal, clientId, host: this.#deps.peer });
   };
+
+  readonly #refuseForMemory = (): void => this.#refuse('queued.max.request.bytes');
 
   /**
    * Reads the header of a request. The loop in `#takeFrames` then gets memory for it, decodes it
@@ -274,7 +280,7 @@ export class Connection {
       if (!isAlone && !(slot.api.overlaps && this.#slots[0]!.api.overlaps)) return;
       if (this.#mustWait(slot)) {
         // Requests that wait for a quota must leave memory to the other clients.
-        if (!this.#deps.broker.memory.hasCapacity) this.#refuse('queued.max.request.bytes');
+        if (this.#deps.broker.memory.isShort) this.#refuseForMemory();
         return;
       }
       // The session may have expired while the request was queued.
@@ -392,21 +398,20 @@ export class Connection {
   }
 
   #write(slot: Slot, pieces: readonly Uint8Array[]): void {
-    const { memory } = this.#deps.broker;
-    memory.give(slot.heldBytes);
-    slot.heldBytes = totalLength(pieces);
-    const hasCapacity = memory.hold(slot.heldBytes);
+    const bytes = totalLength(pieces);
+    this.#deps.broker.memory.give(slot.heldBytes);
+    slot.heldBytes = 0;
+    this.#unsent.add(bytes);
     this.#timeouts.responseWritten();
     const takesMore = this.#wire.write(pieces, () => {
+      this.#unsent.add(-bytes);
       this.#timeouts.responseSent();
       this.#finish(slot);
       this.#endAfterResponses();
     });
     if (takesMore) return;
     this.#isWireFull = true;
-    // Without capacity, the memory budget is full of responses that clients do not read.
-    if (hasCapacity) this.#timeouts.watch();
-    else this.#refuse('queued.max.request.bytes');
+    this.#unsent.enforce();
   }
 
   #finish(slot: Slot): void {
@@ -448,9 +453,10 @@ export class Connection {
     this.#linger?.cancel();
     this.#login.stop();
     this.#throttle.stop();
-    memory.stopWaiting(this.#onMemoryAvailable);
+    this.#endWait();
     memory.give(this.#intake.heldBytes);
-    memory.unreadRequests.release(this.#unread);
+    this.#unread.close();
+    this.#unsent.close();
     this.#intake.drop();
     const slots = [...this.#slots, ...(this.#waiting === null ? [] : [this.#waiting.slot])];
     for (const slot of slots) {

@@ -49,7 +49,7 @@ export const kafkaSettings: SettingGroup<KafkaConfig> = {
     default: 8 * 1024 * 1024,
     min: 1024,
     max: 1024 * 1024 * 1024,
-    doc: 'Most bytes of records in the response to one Fetch, whatever its client asks for, unless the first batch is larger. A response also takes at most a sixteenth of the free part of queued.max.request.bytes, or 64 KiB.',
+    doc: 'Most bytes of records in the response to one Fetch, whatever its client asks for, unless the first batch is larger. A response also takes at most a sixteenth of what is free for requests in queued.max.request.bytes, or 64 KiB.',
   }),
   connectionIdleMs: setting.ms({
     key: 'kafka.connections.max.idle.ms',
@@ -67,7 +67,7 @@ export const kafkaSettings: SettingGroup<KafkaConfig> = {
     key: 'kafka.stalled.reader.ms',
     default: 60_000,
     min: 100,
-    doc: 'How long a response may wait for its client to take it, and at most 5 s while half of queued.max.request.bytes is in use. Then the connection is closed.',
+    doc: 'How long a response may wait for its client to take it. Then the connection is closed.',
   }),
   autoCreateTopics: setting.boolean({
     key: 'auto.create.topics.enable',

@@ -31,7 +31,7 @@ export interface RequestContext extends Pick<ListenerFacts, 'config' | 'endpoint
   /** What this client may ask for. */
   readonly broker: UseCases;
   readonly refusals: BrokerApi['refusals'];
-  readonly memory: Pick<BrokerApi['memory'], 'fetchBytes'>;
+  readonly memory: Pick<BrokerApi['memory'], 'runningBytes' | 'activeBytes'>;
   readonly login: Pick<ConnectionLogin, 'handshake' | 'authenticate' | 'leftMs'>;
   /** Tells whether a transactional producer has moved on to a newer connection. */
   readonly speaker: Speaker;

@@ -24,10 +24,7 @@ export interface Slot {
   readonly version: number;
   /** Null until the request is decoded. */
   run: RunRequest | null;
-  /**
-   * Bytes of the memory budget that this request holds: first for its frame and its decoded form,
-   * then for its response.
-   */
+  /** The memory that its frame and its decoded form hold, until there is a response. */
   heldBytes: number;
   /** Undefined until there is a response; null if the request gets none. */
   response: readonly Uint8Array[] | null | undefined;

@@ -1,6 +1,5 @@
-import type { MemoryBudget } from '../broker/limits/memory-budget.ts';
 import type { Timers } from '../env/ports.ts';
-import { MEMORY_SHARES } from '../model/memory-shares.ts';
+import type { RequestMemory } from '../rpc/memory/request-memory.ts';
 
 /** The time between two turns while memory is short. */
 const SHORT_MEMORY_MS = 50;
@@ -36,13 +35,13 @@ export class SocketTurns {
     this.#readers.delete(reader);
   }
 
-  read(reader: Reader, bytes: number, memory: MemoryBudget): void {
+  read(reader: Reader, bytes: number, memory: RequestMemory): void {
     if (this.#readers.delete(reader)) this.#readers.add(reader);
     this.#readBytes += bytes;
-    if (this.#isMuted || this.#readBytes < MEMORY_SHARES.kafkaTurn * memory.limitBytes) return;
+    if (this.#isMuted || this.#readBytes < memory.stepBytes) return;
     this.#isMuted = true;
     for (const each of this.#readers) each.mute();
-    if (memory.hasCapacity) this.#timers.nextTurn(this.#nextTurn);
+    if (!memory.isShort) this.#timers.nextTurn(this.#nextTurn);
     else this.#timers.after(SHORT_MEMORY_MS, this.#nextTurn);
   }
 

@@ -1,4 +1,4 @@
-import type { Caller } from './caller.ts';
+import { ANONYMOUS, type Caller } from './caller.ts';
 
 /** Whose memory it is: a user, a client id of that user, and a host. A prefix names all below it. */
 export type MemoryOwner = readonly string[];
@@ -8,6 +8,9 @@ export const memoryOwnerOf = ({
   clientId,
   host,
 }: Omit<Caller, 'signal'>): MemoryOwner => [principal, clientId, host];
+
+/** All programs of a user may hold this many times what is still free. */
+const USER_TIMES = 3;
 
 interface Account<Holder> {
   readonly name: string;
@@ -21,7 +24,7 @@ interface Account<Holder> {
 
 /**
  * Counts one kind of memory by owner, so that a shared limit falls on whoever uses most of it. The
- * listeners keep unread responses in one, and the gateway its writes, responses and sessions. A
+ * memory of requests, the budget for state and the gateway's sessions are kept in such pools. A
  * holder is any object that stands for one reservation. Pure.
  */
 export class MemoryPool<Holder> {
@@ -57,6 +60,27 @@ export class MemoryPool<Holder> {
   /** Undefined if it has no reservation. */
   bytesOf(holder: Holder): number | undefined {
     return this.#accounts.get(holder)?.holders.get(holder);
+  }
+
+  /**
+   * The rule of fairness: an owner may hold as much as is still free, so some is left for the next.
+   * Any size fits an empty pool.
+   */
+  admits(owner: MemoryOwner, bytes: number): boolean {
+    const fits = (who: MemoryOwner, times: number): boolean =>
+      this.usedBytes(who) + bytes <= times * this.freeBytes;
+    // Without logins all programs are one user.
+    const isUserFair = owner[0] === ANONYMOUS || fits(owner.slice(0, 1), USER_TIMES);
+    return this.size === 0 || (fits(owner, 1) && isUserFair);
+  }
+
+  /** Changes the holder's reservation by `growth`. It ends at 0. */
+  add(holder: Holder, owner: MemoryOwner, growth: number): void {
+    const before = this.bytesOf(holder);
+    const bytes = (before ?? 0) + growth;
+    if (bytes === 0) this.release(holder);
+    else if (before === undefined) this.reserve(holder, owner, bytes);
+    else this.resize(holder, bytes);
   }
 
   /** Replaces the holder's reservation. It never fails: check the limit before, or evict after. */
@@ -104,13 +128,6 @@ export class MemoryPool<Holder> {
     for (const name of owner) account = account?.children.get(name);
     return account;
   }
-}
-
-/** Destroys holders in the order of eviction. Each must release its reservation at once. */
-export function evictUntilWithinLimit<Holder extends { destroy(): void }>(
-  pool: MemoryPool<Holder>,
-): void {
-  while (pool.freeBytes < 0) pool.evictionOrder().next().value!.destroy();
 }
 
 function newAccount<Holder>(name: string, parent: Account<Holder> | undefined): Account<Holder> {

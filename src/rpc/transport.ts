@@ -3,7 +3,7 @@ import type { Writable } from 'node:stream';
 import type { Caller } from '../model/caller.ts';
 import type { Warning } from '../model/client-warnings.ts';
 import type { ApiError } from '../model/errors.ts';
-import type { MemoryPool } from '../model/memory-pool.ts';
+import type { RequestMemory } from './memory/request-memory.ts';
 
 /**
  * The port through which calls and streams enter and leave the program. Messages are encoded bytes
@@ -116,7 +116,7 @@ export interface ListenOptions extends ConnectOptions {
    * Charged for messages that have arrived and are not dealt with yet, and for messages that wait
    * to be sent.
    */
-  readonly memory: MemoryAccount;
+  readonly memory: RequestMemory;
   /** Charged for each open stream in place of `memory`, so that idle ones block no request. */
   readonly streams?: StreamAccount;
   /** Called for connections and calls that the server has ended, with the limit or reason. */
@@ -156,35 +156,6 @@ export interface StreamAccount {
   /** Takes the memory of one stream, or says why there is none. */
   open(bytes: number): string | undefined;
   close(bytes: number): void;
-}
-
-/** The memory that requests and responses of all connections share. */
-export interface MemoryAccount {
-  /**
-   * Takes memory for a message that arrives or leaves. Returns false, and takes none, if that is
-   * too much.
-   */
-  tryHold(bytes: number): boolean;
-  /**
-   * Takes memory for something that exists already, even if that is too much. Then it returns
-   * false, and something that waits to be sent has to go. Arriving messages alone never lead to
-   * that.
-   */
-  hold(bytes: number): boolean;
-  give(bytes: number): void;
-  /** Without them, neither windows nor arriving messages are limited. */
-  readonly limitBytes?: number;
-  readonly usedBytes?: number;
-  /** A stream stops when its client does not read, but unary calls can come without end. */
-  readonly unread?: MemoryPool<UnreadMessages>;
-  /** What windows let clients send to calls that the server does not read. */
-  readonly unreadRequests?: MemoryPool<UnreadMessages>;
-}
-
-/** What one side of a call has sent, while it waits for the other to read it. */
-export interface UnreadMessages {
-  /** Ends its call, and gives its memory back. */
-  destroy(): void;
 }
 
 export interface CallOptions extends Routing {

@@ -18,24 +18,51 @@ const BASE_BYTES = 256 * MIB;
 const MIN_SHARE = 1 / 16;
 /** The heap of a node without state. */
 const BASE_HEAP_BYTES = 40 * MIB;
-/** Of the remaining heap. Requests, growing maps and the garbage collector need the rest. */
-const STATE_HEAP_SHARE = 0.7;
-const STATE_OFF_HEAP_SHARE = 1 / 8;
-const STATE_TLS_SHARE = 0.3;
-const MIN_STATE_MIB = 8;
+const MIN_STATE_BYTES = 8 * MIB;
 
-/** A request that is larger than one of these would be refused for ever. */
-const ON_WRITE_PATH = [brokerSettings.requestMemoryBytes, logSettings.unwrittenMaxBytes];
-const BUFFERS: readonly Setting<number>[] = [
-  ...ON_WRITE_PATH,
-  gatewaySettings.memoryBytes,
-  logSettings.decompressedMaxBytes,
-  logSettings.cleanerDedupeBufferBytes,
-  tierSettings.cacheBytes,
-  logSettings.journalBytes,
-  logSettings.tailCacheBytes,
-  brokerSettings.scheduleMemoryBytes,
-];
+/**
+ * All default limits together are at most this many times the node's memory. The buffers, which
+ * requests can fill within seconds, are not overbooked. The kinds of state are: no node is expected
+ * to be full of jobs, indexes and TLS connections while every buffer is full, too.
+ */
+export const OVERBOOKING = 1.5;
+
+interface Buffer {
+  readonly setting: Setting<number>;
+  /** How many requests of the largest size it must hold, or they would be refused for ever. */
+  readonly requests?: number;
+}
+
+interface State {
+  readonly setting: Setting<number>;
+  bytesOf(memory: ProcessMemory): number;
+}
+
+/** How a node divides its memory. */
+export const MEMORY_TABLE: { readonly buffers: Buffer[]; readonly state: State[] } = {
+  /** Below `USUAL_BYTES`, their defaults shrink with what is left beside `BASE_BYTES`. */
+  buffers: [
+    { setting: brokerSettings.requestMemoryBytes, requests: 3 },
+    { setting: logSettings.unwrittenMaxBytes, requests: 2 },
+    { setting: gatewaySettings.memoryBytes },
+    { setting: logSettings.decompressedMaxBytes, requests: 1 },
+    { setting: logSettings.cleanerDedupeBufferBytes },
+    { setting: tierSettings.cacheBytes },
+    { setting: logSettings.journalBytes },
+    { setting: logSettings.tailCacheBytes },
+    { setting: brokerSettings.scheduleMemoryBytes },
+    { setting: brokerSettings.keyCacheBytes },
+  ],
+  state: [
+    // Requests, growing maps and the garbage collector need the rest of the heap.
+    { setting: stateSettings.heapBytes, bytesOf: (m) => 0.7 * (m.heapBytes - BASE_HEAP_BYTES) },
+    { setting: stateSettings.offHeapBytes, bytesOf: (m) => m.realBytes / 8 },
+    { setting: stateSettings.tlsBytes, bytesOf: (m) => 0.3 * m.realBytes },
+  ],
+};
+
+const wholeMib = (bytes: number): number => Math.floor(bytes / MIB) * MIB;
+const derived = (value: number) => ({ text: `${value}`, origin: 'the memory limit' });
 
 /**
  * Shrinks the default sizes of buffers to a container's memory limit, so that a node under load
@@ -52,7 +79,7 @@ export function fitMemory(given: GivenSettings, limitBytes: number, logger: Logg
   const lower = (setting: Setting<number>, bytes: number): void => {
     if (given.has(setting.key) || bytes >= setting.default) return;
     lowered[setting.key] = bytes;
-    fitted.set(setting.key, { text: `${bytes}`, origin: 'the memory limit' });
+    fitted.set(setting.key, derived(bytes));
   };
   const share = Math.max(MIN_SHARE, (limitBytes - BASE_BYTES) / (USUAL_BYTES - BASE_BYTES));
   if (share < 1) {
@@ -61,22 +88,17 @@ export function fitMemory(given: GivenSettings, limitBytes: number, logger: Logg
       sizeOf(grpcSettings.maxMessageBytes),
       given.has(maxRequestBytes.key) ? sizeOf(maxRequestBytes) : 0,
     );
-    for (const buffer of BUFFERS) {
-      const least = ON_WRITE_PATH.includes(buffer)
-        ? 2 * largest
-        : buffer === logSettings.decompressedMaxBytes
-          ? 16 * MIB
-          : 0;
-      lower(buffer, Math.max(least, Math.floor((share * buffer.default) / MIB) * MIB));
-    }
+    for (const { setting, requests = 0 } of MEMORY_TABLE.buffers)
+      lower(setting, Math.max(requests * largest, wholeMib(share * setting.default)));
     const { fetchSessionPartitionsMax } = brokerSettings;
     lower(fetchSessionPartitionsMax, Math.floor(share * fetchSessionPartitionsMax.default));
-    lower(maxRequestBytes, Math.floor(sizeOf(brokerSettings.requestMemoryBytes) / 2));
+    lower(maxRequestBytes, Math.floor(sizeOf(brokerSettings.requestMemoryBytes) / 3));
     logger.info({ limitBytes, ...lowered }, 'default buffer sizes follow the memory limit');
   }
-  const neededBytes = BUFFERS.reduce((sum, buffer) => sum + sizeOf(buffer), BASE_BYTES);
+  const buffers = MEMORY_TABLE.buffers.map(({ setting }) => setting);
+  const neededBytes = buffers.reduce((sum, buffer) => sum + sizeOf(buffer), BASE_BYTES);
   if (neededBytes > limitBytes) {
-    const explicit = BUFFERS.filter(({ key }) => given.has(key)).map(({ key }) => key);
+    const explicit = buffers.filter(({ key }) => given.has(key)).map(({ key }) => key);
     logger.warn(
       { limitBytes, neededBytes, explicit },
       'the buffers exceed the memory limit, so the node may be killed under load; raise the limit, or lower the explicit settings',
@@ -87,14 +109,9 @@ export function fitMemory(given: GivenSettings, limitBytes: number, logger: Logg
 
 /** Derives the budget for state from the memory of the process. Explicit settings stay. */
 export function fitState(given: GivenSettings, memory: ProcessMemory): GivenSettings {
-  const derived = (bytes: number) => ({
-    text: `${Math.max(MIN_STATE_MIB, Math.floor(bytes / MIB)) * MIB}`,
-    origin: 'the memory limit',
-  });
-  return new Map([
-    [stateSettings.heapBytes.key, derived(STATE_HEAP_SHARE * (memory.heapBytes - BASE_HEAP_BYTES))],
-    [stateSettings.offHeapBytes.key, derived(STATE_OFF_HEAP_SHARE * memory.realBytes)],
-    [stateSettings.tlsBytes.key, derived(STATE_TLS_SHARE * memory.realBytes)],
-    ...given,
-  ]);
+  const sizes = MEMORY_TABLE.state.map(
+    ({ setting, bytesOf }) =>
+      [setting.key, derived(Math.max(MIN_STATE_BYTES, wholeMib(bytesOf(memory))))] as const,
+  );
+  return new Map([...sizes, ...given]);
 }

@@ -129,7 +129,7 @@ export class KafkaConnectionRun {
       wire.isFull = true;
     } else if (what === 'hold' && this.#heldByOthers === 0 && random.chance(0.3)) {
       this.#note('hold');
-      this.#heldByOthers = 1.25 * MEMORY_BYTES - memory.usedBytes - random.below(1000);
+      this.#heldByOthers = 0.875 * MEMORY_BYTES - memory.usedBytes - random.below(1000);
       memory.hold(this.#heldByOthers);
     } else if (what === 'give') {
       this.#giveAll();

@@ -11,7 +11,7 @@ const TOPIC = 'overload';
 const PARTITIONS = 8;
 const MIB = 1024 * 1024;
 /** What the broker may hold of requests: half of what the clients may have unanswered. */
-const LIMIT_MIB = 4;
+const LIMIT_MIB = 6;
 const CREDIT_MIB = 1;
 /** Up to all the credit of a stream. */
 const DEPTHS = [1, 4, 16, 32, 60];

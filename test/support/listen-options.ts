@@ -1,4 +1,10 @@
+import { nodeEnv } from '../../src/env/node-env.ts';
+import { RequestMemory } from '../../src/rpc/memory/request-memory.ts';
 import type { ListenOptions } from '../../src/rpc/transport.ts';
+
+/** Memory for requests, in real time unless timers are given. */
+export const memoryOf = (limitBytes: number, timers = nodeEnv().timers): RequestMemory =>
+  new RequestMemory(limitBytes, timers);
 
 /** Limits of a listener that no test reaches by accident. */
 export const roomyListener: ListenOptions = {
@@ -10,6 +16,6 @@ export const roomyListener: ListenOptions = {
   connectionIdleMs: 600_000,
   messageTimeoutMs: 600_000,
   stalledReaderMs: 600_000,
-  memory: { tryHold: () => true, hold: () => true, give: () => {} },
+  memory: memoryOf(Number.POSITIVE_INFINITY),
   onRefused: () => {},
 };

@@ -6,9 +6,10 @@ import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { nodeEnv } from '../../src/env/node-env.ts';
 import { openGrpcListener } from '../../src/rpc/grpc/grpc-listener.ts';
+import { memoryOf } from './listen-options.ts';
 
 const STREAMS = 3;
-const TOO_MUCH = 100;
+const TOO_MUCH = 1024 * 1024;
 const ignore = () => {};
 const events = { onMessage: ignore, onEnd: ignore, onDrain: ignore, onClose: ignore };
 const victims = [];
@@ -35,17 +36,7 @@ const streams = new Map(
     },
   ]),
 );
-let isFull = false;
-const memory = {
-  tryHold: () => true,
-  hold(bytes: number) {
-    isFull ||= bytes === TOO_MUCH;
-    return !isFull;
-  },
-  give(bytes: number) {
-    if (bytes === TOO_MUCH) isFull = false;
-  },
-};
+const memory = memoryOf(TOO_MUCH);
 const { address } = await openGrpcListener(
   `127.0.0.1:${process.argv[2]}`,
   { unary: new Map(), streams },

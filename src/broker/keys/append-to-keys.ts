@@ -7,7 +7,7 @@ import type { Offset } from '../../model/ids.ts';
 import { withAppendId } from '../../records/append-id.ts';
 import { BatchBuilder } from '../../records/batch-builder.ts';
 import type { KeyAppend, KeyAppended, KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
-import type { MemoryBudget } from '../limits/memory-budget.ts';
+import type { RequestMemory } from '../../rpc/memory/request-memory.ts';
 import type { PartitionMeters } from '../monitoring/partition-meters.ts';
 import type { AppendTurn } from './append-turn.ts';
 import { checkDeduplicated, findOriginal } from './deduplication.ts';
@@ -22,7 +22,7 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 const CHARGED_FROM_BYTES = 512;
 
 export interface AppendDeps extends KeyDeps {
-  readonly memory: MemoryBudget;
+  readonly memory: RequestMemory;
   readonly partitionMeters: PartitionMeters;
 }
 

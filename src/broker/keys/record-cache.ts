@@ -1,6 +1,5 @@
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 
-const MOST_BYTES = 32 * 1024 * 1024;
 /** The heap that the objects of a record with an id take. */
 const OBJECT_BYTES = 500;
 /** A larger record is rare, and would push out many others. */
@@ -27,8 +26,8 @@ export class RecordCache {
   #old: Generation = new WeakMap();
   #youngBytes = 0;
 
-  constructor(limitBytes: number = MOST_BYTES) {
-    this.#generationBytes = Math.min(limitBytes, MOST_BYTES) / 2;
+  constructor(limitBytes: number) {
+    this.#generationBytes = limitBytes / 2;
   }
 
   /**

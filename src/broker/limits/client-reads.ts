@@ -1,13 +1,11 @@
-import { delay } from '../../env/abortable.ts';
 import { Semaphore } from '../../env/concurrency.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
-import type { MemoryBudget } from './memory-budget.ts';
+import type { RequestMemory } from '../../rpc/memory/request-memory.ts';
 
 const MIN_READS = 4;
-const POLL_MS = 20;
 /** The waiting requests themselves may be what fills the memory. */
-const MOST_POLLS = 50;
+const MAX_WAIT_MS = 1_000;
 
 /**
  * Lets one kind of read for clients take turns on a node. A response counts in the memory of requests
@@ -15,29 +13,30 @@ const MOST_POLLS = 50;
  */
 export class ClientReads {
   readonly #permits: Semaphore;
-  readonly #memory: MemoryBudget;
-  readonly #timers: Timers;
+  readonly #memory: RequestMemory;
   /** Reads from a cache would otherwise follow each other without a turn of the event loop. */
   readonly #slices: TimeSlices;
 
   /** @param usualBytes what one large read takes */
   constructor(
     usualBytes: number,
-    memory: MemoryBudget,
+    memory: RequestMemory,
     { clock, timers }: { readonly clock: Clock; readonly timers: Timers },
   ) {
-    this.#permits = new Semaphore(Math.max(MIN_READS, Math.floor(memory.limitBytes / usualBytes)));
+    this.#permits = new Semaphore(
+      Math.max(MIN_READS, Math.floor(memory.runningBytes / usualBytes)),
+    );
     this.#memory = memory;
-    this.#timers = timers;
     this.#slices = new TimeSlices(clock, timers);
   }
 
   /** Also waits a while for unsent responses that fill the memory. */
   run<T>(read: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     const memory = this.#memory;
+    const tryBegin = (): boolean => memory.activeBytes <= memory.runningBytes;
     return this.#permits.run(async () => {
-      for (let polls = 0; polls < MOST_POLLS && memory.usedBytes > memory.limitBytes; polls++)
-        await delay(POLL_MS, this.#timers);
+      if (!tryBegin())
+        await new Promise((proceed) => memory.wait({ maxMs: MAX_WAIT_MS, tryBegin, proceed }));
       return await this.#slices.run(read);
     }, signal);
   }

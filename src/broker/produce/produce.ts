@@ -9,7 +9,7 @@ import { REHEARSED } from '../../model/rehearsal.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import type { Partition, RequiredAcks } from '../../replication/partition.ts';
 import type { PartitionLookup } from '../../replication/partition-lookup.ts';
-import type { MemoryBudget } from '../limits/memory-budget.ts';
+import type { RequestMemory } from '../../rpc/memory/request-memory.ts';
 import type { PartitionMeters } from '../monitoring/partition-meters.ts';
 import type { TransactionGate, TransactionTerms } from '../transactions/transaction-gate.ts';
 import type { CompressionQueue, Converted } from './compression-queue.ts';
@@ -68,7 +68,7 @@ export interface ProduceOptions {
 export interface ProduceDeps {
   readonly clock: Clock;
   readonly lookup: PartitionLookup;
-  readonly budget: MemoryBudget;
+  readonly budget: RequestMemory;
   readonly meters: PartitionMeters;
   readonly gate: Pick<TransactionGate, 'admit'>;
   readonly compression: CompressionQueue;
@@ -124,7 +124,7 @@ export class Produce {
     for (const item of items) bytes += item.records.length + WAITING_BYTES.item;
     const { budget } = this.#deps;
     if (!budget.tryTake(bytes)) {
-      const detail = `requests of ${budget.usedBytes} bytes are being worked on, ${budget.limitBytes} are allowed`;
+      const detail = `requests of ${budget.activeBytes} bytes are being worked on, ${budget.runningBytes} are allowed`;
       return Promise.resolve(items.map(() => failedProduce(Errors.BROKER_OVERLOADED, detail)));
     }
     return this.#runAll(items, batchIds, options, policyOf).finally(() => budget.give(bytes));

@@ -140,7 +140,11 @@ export const fetch: Api = api(
   (given, context) => {
     const terms: FetchTerms = {
       minBytes: given.minBytes,
-      maxBytes: Math.min(given.maxBytes, context.config.fetchMaxBytes, context.memory.fetchBytes),
+      maxBytes: Math.min(
+        given.maxBytes,
+        context.config.fetchMaxBytes,
+        affordableBytes(context.memory),
+      ),
       maxWaitMs: Math.min(given.maxWaitMs, context.login.leftMs),
       isolation: given.isolationLevel === READ_COMMITTED ? 'read_committed' : 'read_uncommitted',
       refusesZstd: context.version < ZSTD_SINCE,
@@ -308,3 +312,7 @@ function batchesToSend(
   const last = splitBatches(kept.at(-1)!).at(-1)!;
   return [blankMarker(last, last.leaderEpoch)];
 }
+
+/** How large a response may be now, so that slow readers leave memory to the others. */
+const affordableBytes = ({ runningBytes, activeBytes }: RequestContext['memory']): number =>
+  Math.max(64 * 1024, Math.floor((runningBytes - activeBytes) / 16));

@@ -15,8 +15,9 @@ import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { memoryOwnerOf } from '../../model/memory-pool.ts';
 import { formatAddress, parseAddress } from '../address.ts';
 import { admit } from '../admit.ts';
-import { hostOf } from '../callers.ts';
 import { isOutcome, refusalOf, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
+import { Arrival } from '../memory/arrival.ts';
+import type { RequestMemory } from '../memory/request-memory.ts';
 import { CallDemultiplexer } from '../multiplex/call-demultiplexer.ts';
 import { streamPathOf } from '../multiplex/frequent-calls.ts';
 import { toBuffer, toBytes } from '../plain-bytes.ts';
@@ -28,12 +29,10 @@ import type {
   Credentials,
   Listener,
   ListenOptions,
-  MemoryAccount,
   RpcStatus,
   ServerHandlers,
   TlsOptions,
 } from '../transport.ts';
-import { ArrivalTurns } from './arrival-turns.ts';
 import { ConnectionGuard } from './connection-guard.ts';
 import { credentialsOf, takeAuthorization } from './grpc-headers.ts';
 import { dropCall, replaceDecoder, setUpSessions, streamOf } from './grpc-internals.ts';
@@ -81,12 +80,6 @@ export async function openGrpcListener(
   return listener;
 }
 
-/** Limits how fast the calls that share a budget fill it. */
-interface Inflow {
-  readonly shares: WindowShares;
-  readonly turns: ArrivalTurns;
-}
-
 class GrpcListener implements Listener {
   readonly #timers: Timers;
   readonly #reportUnexpected: (error: unknown) => void;
@@ -103,7 +96,7 @@ class GrpcListener implements Listener {
   /** The intakes of open calls, each with the function that ends its call. */
   readonly #intakes = new Map<MessageIntake, (error: ProtocolError, detail: string) => void>();
   readonly #unsent = new Map<CallLimits, UnsentMessages>();
-  readonly #inflows = new Map<MemoryAccount, Inflow>();
+  readonly #windows = new Map<RequestMemory, WindowShares>();
   readonly #stops: (() => void)[];
   #address = '';
   #closing: Promise<void> | undefined;
@@ -273,19 +266,21 @@ class GrpcListener implements Listener {
       this.#options.onRefused(limit, peerName(call.getPeer()));
       end(error, detail);
     });
-    const { shares, turns } = this.#inflowOf(limits);
-    const unread = new UnreadRequests(streamOf(call), shares, limits.memory.unreadRequests, () =>
+    const { memory } = limits;
+    const shares = this.#windows.get(memory) ?? new WindowShares(memory, this.#timers);
+    this.#windows.set(memory, shares);
+    const unread = new UnreadRequests(streamOf(call), shares, memory, () =>
       intake.refuse(Errors.BROKER_OVERLOADED, 'unread requests take all the memory that they may'),
     );
+    const arrival = new Arrival(memory, unread);
     intake.isStalled = () => unread.isStalled;
-    streamOf(call).once('close', () => turns.leave(unread));
+    streamOf(call).once('close', () => arrival.end());
     const write = (data: Buffer): Buffer[] => {
       const messages = intake.write(data);
       const { missingBytes } = intake;
-      if (messages.length > 0) turns.leave(unread);
+      if (messages.length > 0) arrival.end();
       // The rest of a smaller one is on its way already. A stranger must not get into the line.
-      if (missingBytes > MIN_WINDOW_BYTES && unread.window !== undefined)
-        turns.ask(unread, missingBytes);
+      if (missingBytes > MIN_WINDOW_BYTES && unread.window !== undefined) arrival.ask(missingBytes);
       if (unread.isStalled) intake.spare(MIN_WINDOW_BYTES);
       return messages;
     };
@@ -293,15 +288,6 @@ class GrpcListener implements Listener {
       this.#reportUnexpected(new Error('messages are not bounded: grpc-js has changed inside'));
     }
     return { intake, unread };
-  }
-
-  #inflowOf({ memory }: CallLimits): Inflow {
-    const inflow = this.#inflows.get(memory) ?? {
-      shares: new WindowShares(memory, this.#timers),
-      turns: new ArrivalTurns(memory, this.#timers),
-    };
-    this.#inflows.set(memory, inflow);
-    return inflow;
   }
 
   #unsentOf(limits: CallLimits): UnsentMessages {
@@ -375,8 +361,7 @@ class GrpcListener implements Listener {
               const lowerReserve = (bytes: number): number => intake.lowerReserve(bytes);
               const whenLeft = (left: () => void): void => sendQueue.whenLeft(left);
               this.#admissions.set(metadata, { admission, lowerReserve, whenLeft });
-              sendQueue.ownerOf = () =>
-                admission === undefined ? [hostOf(sendQueue.call.peer)] : memoryOwnerOf(admission);
+              if (admission !== undefined) sendQueue.ownerOf = () => memoryOwnerOf(admission);
               if (!isOver) pass(metadata);
             };
             if (isHealth(path)) pass(metadata);

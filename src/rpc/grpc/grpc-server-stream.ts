@@ -2,6 +2,7 @@ import type { Metadata, ServerInterceptingCallInterface, ServerListener } from '
 import { totalLength } from '../../codec/pieces.ts';
 import type { Timer, Timers } from '../../env/ports.ts';
 import { realTime } from '../../env/real-time.ts';
+import { memoryOwnerOf } from '../../model/memory-pool.ts';
 import { isOutcome, rpcStatusOf } from '../error-message.ts';
 import { OK, PEER_IS_GONE, StreamOwner } from '../stream-owner.ts';
 import {
@@ -161,6 +162,7 @@ export class GrpcServerStream implements MessageStream, SendingCall {
   #open(handler: StreamHandler, headers: Metadata, admission: Admitted): void {
     // The stream may have ended while its login was checked.
     if (this.#outcome !== undefined) return;
+    if (admission !== undefined) this.#sendQueue.ownerOf = () => memoryOwnerOf(admission);
     try {
       const context = {
         peer: this.peer,

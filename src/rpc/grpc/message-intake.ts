@@ -1,7 +1,8 @@
 import { Errors, type ProtocolError } from '../../model/errors.ts';
-import { MemoryCharge } from '../memory-charge.ts';
+import { MemoryCharge } from '../memory/memory-charge.ts';
+import type { RequestMemory } from '../memory/request-memory.ts';
 import { unaryHeapBytes } from '../protobuf/proto-codec.ts';
-import type { MemoryAccount, StreamAccount } from '../transport.ts';
+import type { StreamAccount } from '../transport.ts';
 import { FRAME_BYTES } from './message-assembler.ts';
 
 /** The memory that an open call takes, as measured: HTTP/2's stream, grpc-js's call, and ours. */
@@ -21,7 +22,7 @@ type Refuse = (error: ProtocolError, detail: string, limit?: string) => void;
 export interface IntakeLimits {
   readonly maxMessageBytes: number;
   /** Shared by all calls. */
-  readonly memory: MemoryAccount;
+  readonly memory: RequestMemory;
 }
 
 /**
@@ -54,7 +55,7 @@ export class MessageIntake {
   #spareBytes = 0;
   /** This side has stopped reading, so the rest of a message is not due. */
   isPaused = false;
-  /** Whether the message waits for its turn to arrive. */
+  /** Whether the message waits for a permit to arrive. */
   isStalled = (): boolean => false;
   /**
    * A message is due from the start of the call: the request of a unary call, until its client has
@@ -103,7 +104,7 @@ export class MessageIntake {
   }
 
   /**
-   * Gives back up to `bytes` of the arriving message while it waits for its turn. The first parts
+   * Gives back up to `bytes` of the arriving message while it waits for a permit. The first parts
    * of thousands would otherwise fill the memory, and none could ever arrive whole.
    */
   spare(bytes: number): void {

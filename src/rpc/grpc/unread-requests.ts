@@ -1,11 +1,8 @@
 import type { ServerHttp2Stream } from 'node:http2';
-import {
-  evictUntilWithinLimit,
-  type MemoryOwner,
-  type MemoryPool,
-} from '../../model/memory-pool.ts';
-import type { UnreadMessages } from '../transport.ts';
-import type { Arrival } from './arrival-turns.ts';
+import type { MemoryOwner } from '../../model/memory-pool.ts';
+import type { Sender } from '../memory/arrival.ts';
+import { Backlog } from '../memory/backlog.ts';
+import type { RequestMemory } from '../memory/request-memory.ts';
 import { MIN_WINDOW_BYTES, type ReceiveWindow, SERVER_WINDOW_BYTES } from './receive-window.ts';
 import type { BusyStream, WindowShares } from './window-shares.ts';
 
@@ -14,15 +11,13 @@ const BUSY_BYTES = 32 * 1024;
 
 /**
  * Watches what arrives on a call's stream. Node buffers a whole window for a call that is not read,
- * so what exceeds the narrowest window is charged to a pool. When that is full, its largest owner
- * loses a call.
+ * so what exceeds the narrowest window is its backlog.
  */
-export class UnreadRequests implements UnreadMessages, BusyStream, Arrival {
+export class UnreadRequests implements BusyStream, Sender {
   readonly #stream: ServerHttp2Stream;
   readonly #push: (data: Buffer | null) => boolean;
   readonly #shares: WindowShares;
-  readonly #pool: MemoryPool<UnreadMessages> | undefined;
-  readonly #endCall: () => void;
+  readonly #backlog: Backlog;
   /** What has arrived since `stall`. The stream's own pause belongs to grpc-js. */
   #held: (Buffer | null)[] | undefined;
   #heldBytes = 0;
@@ -36,13 +31,12 @@ export class UnreadRequests implements UnreadMessages, BusyStream, Arrival {
   constructor(
     stream: ServerHttp2Stream,
     shares: WindowShares,
-    pool: MemoryPool<UnreadMessages> | undefined,
+    memory: RequestMemory,
     endCall: () => void,
   ) {
     this.#stream = stream;
     this.#shares = shares;
-    this.#pool = pool;
-    this.#endCall = endCall;
+    this.#backlog = new Backlog(memory, 'unread', this.ownerOf, () => this.#destroy(endCall));
     // A paused stream has no event for arriving data.
     this.#push = stream.push.bind(stream);
     stream.push = (data: Buffer | null): boolean => {
@@ -69,6 +63,8 @@ export class UnreadRequests implements UnreadMessages, BusyStream, Arrival {
     this.window = session && this.#shares.windowOf(session);
   }
 
+  readonly ownerOf = (): MemoryOwner => this.#owner;
+
   stall(): void {
     this.#held ??= [];
     this.#shares.noteStalled(this);
@@ -83,14 +79,13 @@ export class UnreadRequests implements UnreadMessages, BusyStream, Arrival {
     if (this.#isCharged) this.#update();
   }
 
-  destroy(): void {
+  #destroy(endCall: () => void): void {
     this.#isDestroyed = true;
     // Otherwise a throttled client would send it all again at once, and lose its next call, too.
     this.window?.limitTo(SERVER_WINDOW_BYTES);
-    this.#endCall();
+    endCall();
     this.resume();
     while (this.#stream.read() !== null);
-    this.#pool?.release(this);
   }
 
   #pass(data: Buffer | null): boolean {
@@ -107,19 +102,15 @@ export class UnreadRequests implements UnreadMessages, BusyStream, Arrival {
       this.#arrivedBytes = 0;
       this.#shares.noteBusy(this);
     }
-    const pool = this.#pool;
-    if (pool === undefined || this.unreadBytes <= MIN_WINDOW_BYTES) return;
+    if (this.unreadBytes <= MIN_WINDOW_BYTES) return;
     // Unlike `on`, this does not make the stream flow.
     if (!this.#isCharged)
       this.#stream.prependListener('data', this.#update).once('close', this.#update);
     this.#isCharged = true;
     this.#update();
-    evictUntilWithinLimit(pool);
+    this.#backlog.enforce();
   }
 
-  readonly #update = (): void => {
-    const bytes = this.unreadBytes - MIN_WINDOW_BYTES;
-    if (bytes > 0) this.#pool!.reserve(this, this.#owner, bytes);
-    else this.#pool!.release(this);
-  };
+  readonly #update = (): void =>
+    this.#backlog.set(Math.max(0, this.unreadBytes - MIN_WINDOW_BYTES));
 }

@@ -1,8 +1,7 @@
 import type { Http2Session } from 'node:http2';
 import { PeriodicTask } from '../../env/periodic-task.ts';
 import type { Timers } from '../../env/ports.ts';
-import { MEMORY_SHARES } from '../../model/memory-shares.ts';
-import type { MemoryAccount } from '../transport.ts';
+import type { RequestMemory } from '../memory/request-memory.ts';
 import {
   MIN_WINDOW_BYTES,
   type ReceiveWindow,
@@ -26,7 +25,7 @@ export interface BusyStream {
  * among the busy streams instead, which lets idle clients slow nobody down.
  */
 export class WindowShares {
-  readonly #memory: MemoryAccount;
+  readonly #memory: RequestMemory;
   readonly #timers: Timers;
   readonly #periods: PeriodicTask;
   readonly #windows = new Set<ReceiveWindow>();
@@ -37,7 +36,7 @@ export class WindowShares {
   #idleShare = Number.POSITIVE_INFINITY;
   #busyShare = Number.POSITIVE_INFINITY;
 
-  constructor(memory: MemoryAccount, timers: Timers) {
+  constructor(memory: RequestMemory, timers: Timers) {
     this.#memory = memory;
     this.#timers = timers;
     this.#periods = new PeriodicTask(
@@ -80,7 +79,7 @@ export class WindowShares {
     this.#noted.clear();
   }
 
-  /** It waits for its turn. Those that have one need the wide windows, to finish soon. */
+  /** It waits for a permit. Those that have one need the wide windows, to finish soon. */
   noteStalled(stream: BusyStream): void {
     if (!this.#busy.delete(stream)) return;
     if (this.#newBusyShare !== this.#busyShare) this.#divide();
@@ -105,13 +104,15 @@ export class WindowShares {
   }
 
   #idleShareOf(count: number): number {
-    const { limitBytes = Number.POSITIVE_INFINITY } = this.#memory;
-    return windowFor((MEMORY_SHARES.windows * limitBytes) / count);
+    // Connections that open together use their first, wider windows before these have shrunk.
+    return windowFor(this.#memory.stepBytes / 2 / count);
   }
 
-  /** What a busy stream brings may stay unread, so they divide half of what is free for that. */
+  /** What a busy stream brings may stay unread, so they divide half of what running requests leave. */
   get #newBusyShare(): number {
-    const freeBytes = this.#memory.unreadRequests?.freeBytes ?? Number.POSITIVE_INFINITY;
+    const { unread, limitBytes, runningBytes } = this.#memory;
+    if (limitBytes === Number.POSITIVE_INFINITY) return limitBytes;
+    const freeBytes = limitBytes - runningBytes - unread.usedBytes();
     return windowFor(freeBytes / 2 / Math.max(1, this.#busy.size));
   }
 }

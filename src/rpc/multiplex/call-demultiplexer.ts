@@ -2,7 +2,8 @@ import { CorruptError } from '../../codec/reader.ts';
 import type { Timers } from '../../env/ports.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { CALLER_GONE, isOutcome, noResponse, rpcStatusOf } from '../error-message.ts';
-import { MemoryCharge } from '../memory-charge.ts';
+import { MemoryCharge } from '../memory/memory-charge.ts';
+import { RequestMemory } from '../memory/request-memory.ts';
 import { malformedRequest } from '../method.ts';
 import { unaryHeapBytes } from '../protobuf/proto-codec.ts';
 import type {
@@ -10,7 +11,6 @@ import type {
   Connection,
   Credentials,
   ListenOptions,
-  MemoryAccount,
   MessageStream,
   ServerHandlers,
   StreamEvents,
@@ -24,11 +24,11 @@ const CALL_BYTES = 4 * 1024;
 
 type Limits = Pick<ListenOptions, 'memory' | 'limitsOf' | 'maxStreamsPerConnection' | 'onRefused'>;
 
-const UNLIMITED: Limits = {
-  memory: { tryHold: () => true, hold: () => true, give() {} },
+const unlimited = (timers: Timers): Limits => ({
+  memory: new RequestMemory(Number.POSITIVE_INFINITY, timers),
   maxStreamsPerConnection: Number.POSITIVE_INFINITY,
   onRefused() {},
-};
+});
 
 interface StreamFacts {
   readonly credentials: Credentials;
@@ -48,7 +48,7 @@ export class CallDemultiplexer {
   readonly #running = new WeakMap<Connection, { count: number }>();
   #isStopping = false;
 
-  constructor(service: ServerHandlers, timers: Timers, limits: Limits = UNLIMITED) {
+  constructor(service: ServerHandlers, timers: Timers, limits: Limits = unlimited(timers)) {
     this.#service = service;
     this.#timers = timers;
     this.#limits = limits;
@@ -102,7 +102,7 @@ export class CallDemultiplexer {
 
 interface ServedCallsDeps {
   readonly timers: Timers;
-  readonly memory: MemoryAccount;
+  readonly memory: RequestMemory;
   readonly reportUnexpected: (error: unknown) => void;
   hasCapacity(): boolean;
   run(

@@ -9,9 +9,9 @@ import {
   rpcStatusOfError,
 } from '../../rpc/error-message.ts';
 import { otherNodeStatus } from '../../rpc/identity.ts';
+import type { RequestMemory } from '../../rpc/memory/request-memory.ts';
 import {
   type CallContext,
-  type MemoryAccount,
   type MessageStream,
   RpcCode,
   RpcError,
@@ -25,7 +25,7 @@ export interface ForwarderDeps {
   readonly nodeId: number;
   readonly routes: Pick<NodeRoutes, 'to'>;
   readonly timers: Timers;
-  readonly memory: MemoryAccount;
+  readonly memory: RequestMemory;
 }
 
 /** The caller's own deadline ends a call before this, through its signal. */

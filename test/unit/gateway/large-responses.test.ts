@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { FetchBuffer } from '../../../src/client/consumer/fetch-buffer.ts';
 import { KeyStream } from '../../../src/client/keys/key-stream.ts';
 import { LargeResponses } from '../../../src/gateway/large-responses.ts';
+import { memoryOf } from '../../support/listen-options.ts';
 import { bytes, gatewayWorld, keyed, numbers, valuesOf, withSlowCallers } from './gateway-world.ts';
 
 const MIB = 2 ** 20;
@@ -9,11 +10,17 @@ const MIB = 2 ** 20;
 /** Room for four answers. */
 function permits() {
   const due = new Map<() => void, number>();
-  const timers = { after: (ms, work) => due.set(work, ms) && { cancel: () => due.delete(work) } };
-  const responses = new LargeResponses(32 * MIB, timers);
+  const timers = {
+    after: (ms, work) => due.set(work, ms) && { cancel: () => due.delete(work) },
+    nextTurn: queueMicrotask,
+  };
+  const responses = new LargeResponses(memoryOf(32 * MIB, timers));
   const told: string[] = [];
   const ask = (clientId, topic = 't', signal = new AbortController().signal) => {
-    const permit = responses.permitOf({ principal: '', clientId, host: '', signal }, topic);
+    const permit = responses.permitOf(
+      { principal: 'User:ANONYMOUS', clientId, host: '', signal },
+      topic,
+    );
     permit.take(MIB).then(
       () => told.push(clientId),
       () => told.push(`${clientId} fails`),
@@ -29,15 +36,15 @@ function permits() {
   return { responses, ask, news };
 }
 
-test('a program gets half of the turns, and topics and programs alternate', async () => {
+test('a program gets as many permits as are still free, and topics and programs alternate', async () => {
   const { ask, news } = permits();
-  const first = [...'aaaabb'].map((program) => ask(program));
-  expect(await news()).toBe('a,a,b,b');
+  const first = [...'aaaabx'].map((program) => ask(program));
+  expect(await news()).toBe('a,a,b,x');
   for (const program of 'ccd') ask(program);
   ask('e', 'other');
   expect(ask('f').tryTake(64 * 1024)).toBe(true);
   for (const at of [0, 1, 4, 5]) first[at].end();
-  expect(await news()).toBe('a,e,c,d');
+  expect(await news()).toBe('c,a,d,e');
 });
 
 test('a permit that has grown holds up the others', async () => {

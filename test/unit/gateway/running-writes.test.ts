@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
 import { RunningWrites } from '../../../src/gateway/running-writes.ts';
+import { memoryOf } from '../../support/listen-options.ts';
 
 test('a client id, a user and all callers each have their share, which they get back', async () => {
-  const writes = new RunningWrites(800);
+  const writes = new RunningWrites(memoryOf(3_200 / 3));
   const stored = Promise.withResolvers<void>();
   const running: Promise<unknown>[] = [];
   /** How many writes of this size begin. */
@@ -21,11 +22,11 @@ test('a client id, a user and all callers each have their share, which they get 
   expect(['a', 'b', 'c', 'd'].map((id) => fill('User:ANONYMOUS', id, 20))).toEqual([3, 1, 1, 0]);
   stored.reject(new Error('the leader is away'));
   await Promise.all(running);
-  expect([fill('eve', 'a', 601), fill('eve', 'a', 600)]).toEqual([0, 1]);
+  expect([fill('eve', 'a', 534), fill('eve', 'a', 533)]).toEqual([0, 1]);
 });
 
 test('programs that have hung up on writes leave a quarter to the others', async () => {
-  const writes = new RunningWrites(8_000);
+  const writes = new RunningWrites(memoryOf(32_000 / 3));
   const write = (clientId, bytes) =>
     writes.run({ principal: 'User:ANONYMOUS', clientId }, bytes, async () => {});
   const pods = Array.from({ length: 40 }, (_, at) => `pod-${at}`);

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { itemMemoryOf, PoolShare } from '../../../src/grpc/item-memory.ts';
-import { ItemStream } from '../../../src/grpc/item-stream.ts';
+import { ItemStream, OWN_BYTES } from '../../../src/grpc/item-stream.ts';
 import { appendService, readService } from '../../../src/grpc/key-services.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
+import { memoryOf } from '../../support/listen-options.ts';
 
 test('a large request begins 64 items in each turn, and answers each once', async () => {
   const [turns, begun, answered] = [[], [], []];
@@ -16,10 +16,10 @@ test('a large request begins 64 items in each turn, and answers each once', asyn
     run: async (item) => begun.push(item) - 1,
   };
   const stream = { send: (responses) => answered.push(...responses) > 0 };
-  const broker = { quotas: { charge: () => 0 } };
+  const broker = { quotas: { charge: () => 0 }, memory: memoryOf(1e8) };
   const deps = {
     broker,
-    memory: itemMemoryOf(1e8),
+    caller: {},
     timers: { nextTurn: (fn) => turns.push(fn) },
     maxUnansweredBytes: 1_000,
   };
@@ -51,10 +51,10 @@ test('an item that has not begun when its login ends is refused', async () => {
     fail() {},
     pause() {},
   };
-  const broker = { quotas: { charge: () => 0 } };
+  const broker = { quotas: { charge: () => 0 }, memory: memoryOf(1e8) };
   const deps = {
     broker,
-    memory: itemMemoryOf(1e8),
+    caller: {},
     timers: { nextTurn: (fn) => turns.push(fn) },
     maxUnansweredBytes: 1_000,
   };
@@ -68,8 +68,9 @@ test('an item that has not begun when its login ends is refused', async () => {
 
 /** Streams of one node whose items run until the test finishes them. */
 function crowd(limitBytes: number, itemBytes = 1_000) {
-  const memory = itemMemoryOf(limitBytes);
+  const memory = memoryOf(limitBytes);
   const [turns, running] = [[], []];
+  let streams = 0;
   const service = {
     concurrency: Number.POSITIVE_INFINITY,
     bytesOf: () => itemBytes,
@@ -80,10 +81,9 @@ function crowd(limitBytes: number, itemBytes = 1_000) {
     run: () => new Promise((resolve) => running.push(() => resolve('done'))),
     refused: (_, { error }) => error.name,
   };
-  const broker = { quotas: { charge: () => 0 }, refusals: { note() {} } };
+  const broker = { quotas: { charge: () => 0 }, refusals: { note() {} }, memory };
   const deps = {
     broker,
-    memory,
     timers: { nextTurn: (fn) => turns.push(fn) },
     maxUnansweredBytes: 1e9,
   };
@@ -106,7 +106,7 @@ function crowd(limitBytes: number, itemBytes = 1_000) {
           pause: () => Object.assign(seen, { isPaused: true }),
           resume: () => Object.assign(seen, { isPaused: false }),
         },
-        deps,
+        { ...deps, caller: { principal: 'User:ANONYMOUS', clientId: `${++streams}` } },
       );
       stream.onMessage(count);
       return { stream, seen };
@@ -119,7 +119,7 @@ function crowd(limitBytes: number, itemBytes = 1_000) {
 }
 
 test('the items of all streams stay within the memory of the node, and a late stream gets some', async () => {
-  const { open, settle, finishAll, running, memory } = crowd(4e6);
+  const { open, settle, finishAll, running, memory } = crowd(5.3e6);
   const streams = Array.from({ length: 20 }, () => open(1_500));
   const late = open(10);
   await settle();
@@ -131,11 +131,11 @@ test('the items of all streams stay within the memory of the node, and a late st
   expect(late.seen).toEqual({ done: 10, BROKER_OVERLOADED: 0, isPaused: false });
   for (const { seen } of streams)
     expect([seen.done + seen.BROKER_OVERLOADED, seen.isPaused]).toEqual([1_500, false]);
-  expect(memory).toEqual(itemMemoryOf(4e6));
+  expect([memory.usedBytes, memory.queued.size]).toEqual([0, 0]);
 });
 
 test('a first item of any size is taken only while the pool is not used up', async () => {
-  const { open, finishAll } = crowd(4e6, 1.5e6);
+  const { open, finishAll } = crowd(5.3e6, 1.5e6);
   const streams = Array.from({ length: 10 }, () => open(1));
   await finishAll();
   expect(streams.map(({ seen }) => seen.done)).toEqual([1, 1, ...Array(8).fill(0)]);
@@ -145,15 +145,14 @@ test('the objects of events and headers count, and any read can run within the o
   const event = { key: new Uint8Array(1), headers: [{ key: 'type' }] };
   const append = { records: Array(4_000).fill(event), conditions: [] };
   expect(appendService({}).bytesOf(append)).toBeGreaterThan(2e6);
-  const share = new PoolShare({ freeBytes: -1 });
-  expect(share.tryTake(readService({}).runningBytesOf({ limit: 1e9 }))).toBe(true);
+  expect(readService({}).runningBytesOf({ limit: 1e9 })).toBeLessThanOrEqual(OWN_BYTES);
 });
 
 test('a stream that closes gives back the memory of its items', async () => {
-  const { open, settle, finishAll, memory } = crowd(4e6);
+  const { open, settle, finishAll, memory } = crowd(5.3e6);
   const { stream } = open(900);
   await settle();
   stream.onClose();
   await finishAll();
-  expect(memory).toEqual(itemMemoryOf(4e6));
+  expect([memory.usedBytes, memory.queued.size]).toEqual([0, 0]);
 });

@@ -209,7 +209,7 @@ test('many small requests pause the reading, too', async () => {
 const KIB_400 = { valueBytes: 400 * 1024 };
 
 test('a client that was refused is not read before there is room', async () => {
-  const grpc = await ApiWorld.open({ 'queued.max.request.bytes': '1MiB' });
+  const grpc = await ApiWorld.open({ 'queued.max.request.bytes': '1365KiB' });
   const client = grpc.produce();
   await client.received(1);
   grpc.world.stallDisk(500);
@@ -226,7 +226,7 @@ test('a client that was refused is not read before there is room', async () => {
 });
 
 test('a client that was refused is read again, even if there is never room', async () => {
-  const grpc = await ApiWorld.open({ 'queued.max.request.bytes': '1MiB' });
+  const grpc = await ApiWorld.open({ 'queued.max.request.bytes': '1365KiB' });
   const client = grpc.produce();
   await client.received(1);
   grpc.world.stallDisk(20_000);

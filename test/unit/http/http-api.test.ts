@@ -3,7 +3,6 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { MemoryBudget } from '../../../src/broker/limits/memory-budget.ts';
 import { memoryEnv } from '../../../src/env/memory-env.ts';
 import { ANONYMOUS } from '../../../src/model/caller.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
@@ -18,7 +17,7 @@ import type { Credentials, ListenOptions } from '../../../src/rpc/transport.ts';
 import { openHttpApi } from '../../../src/server/listeners/http-api-listener.ts';
 import { silentLogger } from '../../../src/telemetry/logger.ts';
 import { open, post, SERVICE } from '../../support/http-api.ts';
-import { roomyListener } from '../../support/listen-options.ts';
+import { memoryOf, roomyListener } from '../../support/listen-options.ts';
 
 const EMPTY: ReadResponse = { records: [], cursor: 'c', warnings: [], version: 0, erased: false };
 const never = () => new Promise<never>(() => {});
@@ -32,7 +31,7 @@ async function serve(
   limits: Partial<ListenOptions> = {},
   trustedProxies: string[] = [],
 ) {
-  const memory = new MemoryBudget(8 * 1024 * 1024);
+  const memory = memoryOf(24 * 1024 * 1024);
   const refused: string[] = [];
   const signals: AbortSignal[] = [];
   const callers: Credentials[] = [];
@@ -148,12 +147,12 @@ test('a client without keep-alive can send all of a refused body, and then read 
 test('without memory, a caller is told to repeat, and so is an EventSource', async () => {
   const { url, memory } = await serve();
   // This leaves only the room of answers.
-  memory.hold(1.25 * memory.limitBytes);
+  memory.hold(0.875 * memory.limitBytes);
   expect(await post(url, 'Read', {})).toMatchObject({ status: 503, code: 'unavailable' });
   const events = await open(url, 'Read');
   expect(events.statusCode).toBe(200);
   expect(await text(events)).toContain('event: error\ndata: {"code":"unavailable"');
-  memory.give(1.25 * memory.limitBytes);
+  memory.give(0.875 * memory.limitBytes);
 });
 
 test('a body is charged as it arrives, until its caller goes', async () => {
@@ -167,7 +166,7 @@ test('a body is charged as it arrives, until its caller goes', async () => {
 
 const LARGE = '{}'.padEnd(500_000);
 /** More than half of the memory. */
-const SHORT_BYTES = 4_200_000;
+const SHORT_BYTES = 12.5 * 1024 * 1024;
 
 test('a burst of large bodies arrives in turn, and none is refused', async () => {
   const { url, memory, refused } = await serve();
@@ -176,7 +175,7 @@ test('a burst of large bodies arrives in turn, and none is refused', async () =>
   onTestFinished(() => memory.give(SHORT_BYTES));
   const answers = await Promise.all(Array.from({ length: 30 }, () => post(url, 'Read', LARGE)));
   expect(answers.map(({ status }) => status)).toEqual(Array(30).fill(200));
-  expect([refused, memory.unreadRequests.usedBytes()]).toEqual([[], 0]);
+  expect([refused, memory.unread.usedBytes()]).toEqual([[], 0]);
 });
 
 test('a sender that stops loses its turn', async () => {
@@ -190,16 +189,16 @@ test('a sender that stops loses its turn', async () => {
 });
 
 test('bodies that cannot wait are told to repeat', async () => {
-  const memory = new MemoryBudget(8 * 1024 * 1024);
-  const unreadRequests = new MemoryPool(1);
-  Object.assign(memory, { unreadRequests }).hold(SHORT_BYTES);
+  const memory = memoryOf(24 * 1024 * 1024);
+  const unread = new MemoryPool(1);
+  Object.assign(memory, { unread }).hold(SHORT_BYTES);
   const { url } = await serve(never, { memory });
   const answers = [post(url, 'Read', LARGE), post(url, 'Read', LARGE)];
   expect(await Promise.any(answers)).toMatchObject({
     status: 503,
     message: expect.stringContaining('did not get its turn'),
   });
-  expect(unreadRequests.usedBytes()).toBe(0);
+  expect(unread.usedBytes()).toBe(0);
 });
 
 test('silence and slow headers end their connection', async () => {

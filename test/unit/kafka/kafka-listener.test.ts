@@ -103,14 +103,11 @@ test.each(['plain', 'secure'])('what a paused %s socket reads ahead is charged',
   const { memory } = self.world.broker.api;
   const client = self[kind]();
   await isServed(client, self.listener.address.port);
-  memory.hold(1.25 * memory.limitBytes);
+  memory.hold(0.875 * memory.limitBytes);
   const frame = Buffer.alloc(1024 ** 2);
   frame.writeInt32BE(frame.length - 4);
   client.socket.write(frame);
-  await vi.waitFor(
-    () => expect(memory.unreadRequests.usedBytes()).toBeGreaterThan(64 * 1024),
-    20_000,
-  );
+  await vi.waitFor(() => expect(memory.unread.usedBytes()).toBeGreaterThan(64 * 1024), 20_000);
 });
 
 test.each(['plain', 'secure'])(

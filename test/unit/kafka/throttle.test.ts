@@ -96,13 +96,13 @@ test('the waiting request of a client that has gone does not hold memory for the
 
 test('requests that wait for a quota leave memory to the other clients', async () => {
   const { kafka, connectAs, user } = await open('producer_byte_rate', 1, {
-    'queued.max.request.bytes': '1MiB',
+    'queued.max.request.bytes': '1750KiB',
   });
   await kafka.call('Produce', 9, produced(10_000));
   for (let i = 0; i < 12; i++)
     await (await connectAs('alice')).send(frameOf('Produce', 9, produced(100_000)));
   expect(kafka.memory.usedBytes).toBeGreaterThan(300_000);
-  expect(kafka.memory.hasCapacity).toBe(true);
+  expect(kafka.memory.isShort).toBe(false);
   const bob = await user('bob', { producer: 't' });
   expect(codesIn(await bob.call('Produce', 9, produced(200_000)))).toEqual([]);
 });

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { FetchOnce } from '../../../../src/broker/fetch/fetch-once.ts';
 import { type FetchedRecords, FetchSession } from '../../../../src/broker/fetch/fetch-session.ts';
-import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
 import { offset } from '../../../../src/model/ids.ts';
 import { StateBudget } from '../../../../src/model/state-budget.ts';
 import { BatchView } from '../../../../src/records/batch-view.ts';
 import type { Isolation } from '../../../../src/replication/partition.ts';
+import { memoryOf } from '../../../support/listen-options.ts';
 import { makeBatch } from '../../log/log-world.ts';
 import { PartitionWorld } from '../../replication/partition-world.ts';
 
@@ -46,7 +46,7 @@ async function filtered(hiddenTo: number) {
     stream(): FetchSession {
       const ports = {
         timers,
-        memory: new MemoryBudget(64 * MIB),
+        memory: memoryOf(64 * MIB),
         stateBudget: new StateBudget(
           { heapBytes: MIB, offHeapBytes: MIB, tlsBytes: MIB },
           () => {},

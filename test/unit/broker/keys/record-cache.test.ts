@@ -12,7 +12,7 @@ const recordAt = (offset: number, value = new Uint8Array(8_000)) => ({
 });
 
 test('the cache keeps a record that is in use, and at most 32 MiB of others', () => {
-  const cache = new RecordCache().of({});
+  const cache = new RecordCache(32 * 1024 ** 2).of({});
   const offsets = Array.from({ length: 20_000 }, (_, at) => at);
   const value = new Uint8Array(8_000);
   for (const at of offsets) {

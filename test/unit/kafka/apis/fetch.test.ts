@@ -112,7 +112,7 @@ test('what an answer may carry is bounded by its client and by the broker, but f
 });
 
 test('a response shrinks with the memory that is free', async () => {
-  const world = await open({ 'queued.max.request.bytes': '4MiB' });
+  const world = await open({ 'queued.max.request.bytes': '5500KiB' });
   for (let at = 0; at < 10; at++)
     await world.world.produce([item('t', 1, makeBatch({ valueBytes: 50_000 }))]);
   const batches = async () =>

@@ -120,9 +120,9 @@ test('while there is no memory for more, a client is told to try again', async (
   const world = await ConnectionWorld.open({ 'queued.max.request.bytes': '1MiB' }, (each) =>
     each.createTopic('t'),
   );
-  world.memory.hold(1024 * 1024);
+  world.memory.hold(768 * 1024);
   expect(await produce(world, 9, makeBatch())).toMatchObject({ errorCode: 7 });
-  world.memory.give(1024 * 1024);
+  world.memory.give(768 * 1024);
   expect(await produce(world, 9, makeBatch())).toMatchObject({ errorCode: 0 });
 });
 

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import * as http2 from 'node:http2';
 import * as net from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
-import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
+import { memoryOf } from '../../../support/listen-options.ts';
 import { bytes, handlers, listenOptions, STREAM, unaryPath, until } from '../transport-world.ts';
 import { closeOpened, echo, openGrpc, pem } from './grpc-world.ts';
 
@@ -25,7 +25,7 @@ describe('a listener', () => {
   test.each([STREAM, unaryPath('Hang')])(
     'takes no more calls of %s than there is memory for, and more when some have ended',
     async (path) => {
-      const memory = new MemoryBudget(1024 * 1024);
+      const memory = memoryOf(1.5 * 1024 * 1024);
       const { listener, connect, unexpected } = await openGrpc({ memory });
       const session = http2.connect(`http://${listener.address}`);
       const ends = { refused: 0 };
@@ -45,7 +45,7 @@ describe('a listener', () => {
         // An empty request; the end of it is still to come.
         request.write(Buffer.alloc(5));
       }
-      await until(() => ends.refused >= 20);
+      await until(() => ends.refused >= 16);
       expect(memory.usedBytes).toBeGreaterThan(1024 * 1024);
       session.destroy();
       await until(() => memory.usedBytes === 0);

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import { afterEach, expect, test, vi } from 'vitest';
-import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
-import { ArrivalTurns } from '../../../../src/rpc/grpc/arrival-turns.ts';
+import { Arrival } from '../../../../src/rpc/memory/arrival.ts';
 import { brokerWorld } from '../../../support/client-world.ts';
 import { until } from '../../../support/cluster-processes.ts';
+import { memoryOf } from '../../../support/listen-options.ts';
 import { Recorder, STREAM } from '../transport-world.ts';
 import { closeOpened, opened, openGrpc } from './grpc-world.ts';
 
@@ -33,7 +33,7 @@ function frameOf(bytes: number): Buffer {
 }
 
 test('connections share the windows, and a busy one among idle ones gets a whole one', async () => {
-  const { listener } = await openGrpc({ memory: new MemoryBudget(16 * MIB) });
+  const { listener } = await openGrpc({ memory: memoryOf(64 * MIB) });
   const first = await rawCall(listener.address);
   await until('one connection has the usual window', () => first.windowKib() === 2048);
   const all = [first];
@@ -49,7 +49,7 @@ test('connections share the windows, and a busy one among idle ones gets a whole
 });
 
 test('many large messages at once all arrive, although few fit into the memory', async () => {
-  const memory = new MemoryBudget(8 * MIB);
+  const memory = memoryOf(12 * MIB);
   const { connect, streams } = await openGrpc({ memory });
   const clients = Array.from({ length: 40 }, () => new Recorder());
   const open = clients.map((client) => connect().stream(STREAM, client));
@@ -58,12 +58,12 @@ test('many large messages at once all arrive, although few fit into the memory',
   const closes = () => clients.flatMap((client) => client.closes);
   const hasAll = ({ messages }) => messages.length === 2;
   await until('all have arrived', () => streams.every(hasAll) || closes().length > 0);
-  expect(closes()).toEqual([]);
-  expect(memory.unreadRequests.size).toBe(0);
+  expect(closes().map(({ message }) => message)).toEqual([]);
+  expect(memory.unread.size).toBe(0);
 });
 
 test('so do they if their first parts alone would fill it', async () => {
-  const { connect, streams } = await openGrpc({ memory: new MemoryBudget(1.5 * MIB) });
+  const { connect, streams } = await openGrpc({ memory: memoryOf(2.25 * MIB) });
   const clients = Array.from({ length: 60 }, () => new Recorder());
   const open = clients.map((client) => connect().stream(STREAM, client));
   await until('the streams are open', () => streams.length === 60);
@@ -71,13 +71,13 @@ test('so do they if their first parts alone would fill it', async () => {
   const closes = () => clients.flatMap((client) => client.closes);
   const hasAll = ({ messages }) => messages.length === 1;
   await until('all have arrived', () => streams.every(hasAll) || closes().length > 0);
-  expect(closes()).toEqual([]);
+  expect(closes().map(({ message }) => message)).toEqual([]);
 });
 
 test('while memory is short, a sender that stops halfway loses its turn', async () => {
-  const memory = new MemoryBudget(4 * MIB);
+  const memory = memoryOf(6 * MIB);
   const { listener, connect, streams } = await openGrpc({ memory });
-  memory.tryTake(2.5 * MIB);
+  memory.tryTake(3.5 * MIB);
   const held = vi.spyOn(memory, 'tryHold');
   const { call } = await rawCall(listener.address);
   call.write(Buffer.concat([frameOf(MIB), Buffer.alloc(10_000)]));
@@ -90,21 +90,21 @@ test('while memory is short, a sender that stops halfway loses its turn', async 
 
 test('senders that trickle hold up an honest one only once, and their timeout runs again', async () => {
   const { env, pass } = await brokerWorld();
-  const memory = new MemoryBudget(256 * MIB);
-  memory.tryTake(150 * MIB);
-  const turns = new ArrivalTurns(memory, env.timers);
-  const arrival = () => {
+  const memory = memoryOf(384 * MIB, env.timers);
+  memory.tryTake(200 * MIB);
+  const arrival = (_, at = -1) => {
     const it = {
       isStalled: false,
+      ownerOf: () => [`user ${at}`],
       stall: () => (it.isStalled = true),
       resume: () => (it.isStalled = false),
     };
-    return it;
+    return Object.assign(it, { arrival: new Arrival(memory, it) });
   };
   const [trickling, honest] = [Array.from({ length: 100 }, arrival), arrival()];
   for (let second = 0; second < 9; second++, await pass(1_000)) {
-    for (const each of trickling) if (!each.isStalled) turns.ask(each, 16 * MIB - second);
-    if (second === 0) turns.ask(honest, 200_000);
+    for (const each of trickling) if (!each.isStalled) each.arrival.ask(16 * MIB - second);
+    if (second === 0) honest.arrival.ask(200_000);
   }
   expect([honest, ...trickling].filter(({ isStalled }) => isStalled)).toEqual([]);
 });

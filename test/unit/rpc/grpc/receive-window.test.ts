@@ -2,10 +2,10 @@ import { once } from 'node:events';
 import http2 from 'node:http2';
 import { afterEach, expect, test } from 'vitest';
 import { startDelayProxy } from '../../../../bench/run/delay-proxy.ts';
-import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
 import { ApiError, Errors } from '../../../../src/model/errors.ts';
 import { ReceiveWindow } from '../../../../src/rpc/grpc/receive-window.ts';
 import { until } from '../../../support/cluster-processes.ts';
+import { memoryOf } from '../../../support/listen-options.ts';
 import { freePort } from '../../../support/ports.ts';
 import { connectOptions, handlers, listenOptions, Recorder, STREAM } from '../transport-world.ts';
 import { closeOpened, echo, opened, openGrpc } from './grpc-world.ts';
@@ -65,7 +65,7 @@ test('a connection has a small window until one of its calls is admitted', async
 
 /** A stream with a round trip of 50 ms. */
 async function distant() {
-  const memory = new MemoryBudget(32 * MIB);
+  const memory = memoryOf(96 * MIB);
   const { transport, listener, streams } = await openGrpc({ memory });
   const from = { host: '127.0.0.1', port: await freePort() };
   const to = { host: from.host, port: Number(listener.address.split(':')[1]) };
@@ -75,7 +75,7 @@ async function distant() {
   const client = new Recorder();
   const stream = channel.stream(STREAM, client);
   await until('the stream is open', () => streams.length > 0);
-  return { pool: memory.unreadRequests, channel, streams, client, stream, server: streams[0]! };
+  return { pool: memory.unread, channel, streams, client, stream, server: streams[0]! };
 }
 
 function send(stream, mib: number, sent = () => {}): void {
@@ -86,7 +86,7 @@ function send(stream, mib: number, sent = () => {}): void {
 function nearlyFill(pool): () => void {
   const holders = [];
   while (pool.freeBytes > MIB / 8) {
-    holders.push({ destroy: expect.unreachable });
+    holders.push({ evict: expect.unreachable });
     pool.reserve(holders.at(-1), [`small owner ${holders.length}`], MIB / 32);
   }
   return () => holders.map((holder) => pool.release(holder));

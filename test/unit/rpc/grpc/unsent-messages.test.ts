@@ -2,10 +2,11 @@ import { once } from 'node:events';
 import * as http2 from 'node:http2';
 import { connect, createServer } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
-import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { SendQueue, UnsentMessages } from '../../../../src/rpc/grpc/unsent-messages.ts';
+import type { RequestMemory } from '../../../../src/rpc/memory/request-memory.ts';
 import type { ListenOptions } from '../../../../src/rpc/transport.ts';
+import { memoryOf } from '../../../support/listen-options.ts';
 import { bytes, type ServerSide, STREAM, unaryPath, until } from '../transport-world.ts';
 import { closeOpened, echo, hurried, type Opened, opened, openGrpc } from './grpc-world.ts';
 
@@ -16,12 +17,12 @@ const MIB = 1024 * KIB;
 
 interface Refusing extends Opened {
   readonly refused: string[];
-  readonly memory: MemoryBudget;
+  readonly memory: RequestMemory;
 }
 
 async function openRefusing(options: Partial<ListenOptions> = {}): Promise<Refusing> {
   const refused: string[] = [];
-  const memory = new MemoryBudget(8 * MIB);
+  const memory = memoryOf(10 * MIB);
   const onRefused = (limit: string): unknown => refused.push(limit);
   // A call that fails waits for so long for its client to take what it was sent.
   const ownTimers = hurried(5_000);
@@ -59,7 +60,7 @@ const send = (side: ServerSide, messages: number, messageBytes: number): void =>
 
 describe('what waits to be sent', () => {
   test('is freed with the connection of a client that reads nothing at all', async () => {
-    const memory = new MemoryBudget(8 * MIB);
+    const memory = memoryOf(8 * MIB);
     const world = await openGrpc({ memory }, { ownTimers: hurried(2_000) });
     const [host, port] = world.listener.address.split(':');
     const proxy = createServer((client) => {
@@ -75,19 +76,19 @@ describe('what waits to be sent', () => {
     await expect.poll(() => world.listener.connectionCount, { timeout: 4_000 }).toBe(0);
   });
 
-  test('ends the call of the oldest message when all of it is too much, however little that is', async () => {
+  test('ends the oldest calls when all of it is too much, however little each has', async () => {
     const world = await openRefusing();
-    const oldest = await openStream(world);
-    send(oldest, 1, 10);
+    const tiny = await openStream(world);
+    send(tiny, 1, 10);
     const others: ServerSide[] = [];
     // None of them has so much that it is asked to wait.
-    for (let i = 0; i < 10; i++) others.push(await openStream(world));
+    for (let i = 0; i < 8; i++) others.push(await openStream(world));
     for (const other of others) send(other, 10, 128 * KIB);
-    expect((await oldest.closed()).errorCode).toBe(Errors.BROKER_OVERLOADED.code);
-    expect((await others[0]!.closed()).errorCode).toBe(Errors.BROKER_OVERLOADED.code);
-    expect(others.slice(1).flatMap(({ closes }) => closes)).toEqual([]);
+    for (const other of others.slice(0, 2))
+      expect((await other.closed()).errorCode).toBe(Errors.BROKER_OVERLOADED.code);
+    expect([tiny, ...others.slice(2)].flatMap(({ closes }) => closes)).toEqual([]);
     expect(world.refused).toEqual(['queued.max.request.bytes', 'queued.max.request.bytes']);
-    expect(world.memory.usedBytes).toBeLessThanOrEqual(12 * MIB);
+    expect(world.memory.usedBytes).toBeLessThan(8 * MIB);
     expect(world.unexpected).toEqual([]);
   });
 
@@ -135,14 +136,14 @@ describe('what waits to be sent', () => {
     const requests = Array.from({ length: 10 }, () => openCall(world, unaryPath('Large'), 10));
     for (const request of requests) request.end(Buffer.alloc(5));
     await Promise.all(requests.map((request) => once(request, 'response')));
-    expect(world.memory.usedBytes).toBeLessThan(7 * MIB);
+    expect(world.memory.usedBytes).toBeLessThan(8.5 * MIB);
     expect(world.refused).toContain('queued.max.request.bytes');
     expect(await echo(world.connect())).toEqual(bytes(1));
     expect(world.unexpected).toEqual([]);
   });
 
   test('is reported once, when it has left or its call has ended', () => {
-    const limits = { memory: new MemoryBudget(MIB), stalledReaderMs: 100, onRefused() {} };
+    const limits = { memory: memoryOf(MIB), stalledReaderMs: 100, onRefused() {} };
     const sendQueue = new SendQueue(
       { peer: '', fail() {}, destroy() {} },
       new UnsentMessages(limits),
@@ -161,7 +162,7 @@ describe('what waits to be sent', () => {
   });
 
   test('is not charged any more when its call has ended', () => {
-    const memory = new MemoryBudget(MIB);
+    const memory = memoryOf(MIB);
     const unsent = new UnsentMessages({ memory, stalledReaderMs: 100, onRefused: () => {} });
     const call = { peer: '', fail() {}, destroy() {} };
     const sendQueue = new SendQueue(call, unsent);

@@ -1,5 +1,4 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
 import type { Timers } from '../../../../src/env/ports.ts';
 import { ApiError, Errors } from '../../../../src/model/errors.ts';
 import { GrpcChannel } from '../../../../src/rpc/grpc/grpc-channel.ts';
@@ -15,6 +14,7 @@ import {
   type ListenOptions,
   RpcCode,
 } from '../../../../src/rpc/transport.ts';
+import { memoryOf } from '../../../support/listen-options.ts';
 import { clock, closeOpened, opened, timers } from '../grpc/grpc-world.ts';
 import {
   bytes,
@@ -36,7 +36,7 @@ afterEach(closeOpened);
 
 async function open(limits: Partial<ListenOptions> = {}) {
   const released = Promise.withResolvers<void>();
-  const memory = new MemoryBudget(1 << 23);
+  const memory = memoryOf(1 << 23);
   const world = {
     memory,
     contexts: [] as CallContext[],
@@ -175,7 +175,7 @@ describe('a frequent call', () => {
   });
 
   test('names its node and its own caller, and counts against the memory of its path', async () => {
-    const memory = new MemoryBudget(1 << 20);
+    const memory = memoryOf(1 << 20);
     const ofRelay = { ...listenOptions, memory };
     const world = await open({
       limitsOf: (path) => (path.includes('relay') ? ofRelay : undefined),
@@ -263,7 +263,7 @@ describe('a frequent call', () => {
     world.release();
     await until(() => memory.usedBytes === 16 * 1024);
     // What is left fits the frame, but not the call.
-    memory.hold(1.25 * memory.limitBytes - memory.usedBytes - 2_000);
+    memory.hold(0.875 * memory.limitBytes - memory.usedBytes - 2_000);
     expect((await failure(world.ask(ECHO))).errorCode).toBe(Errors.BROKER_OVERLOADED.code);
     expect([world.contexts.length, world.streams[0]!.isClosed]).toEqual([1, false]);
   });
@@ -376,7 +376,7 @@ describe('the stream', () => {
   });
 
   test('is not read while its client leaves the answers unread', async () => {
-    const world = await open({ memory: new MemoryBudget(1 << 30) });
+    const world = await open({ memory: memoryOf(1 << 30) });
     const client = new Recorder();
     const stream = world.plain.stream(streamPathOf(PATH), client);
     await until(() => client.messages.length > 0);

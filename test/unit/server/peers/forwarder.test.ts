@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
 import { ApiError, Errors } from '../../../../src/model/errors.ts';
 import { InProcessTransport } from '../../../../src/rpc/in-process/in-process-transport.ts';
 import { HandlerTable } from '../../../../src/rpc/method.ts';
@@ -7,6 +6,7 @@ import { type MessageStream, RpcCode, type RpcStatus } from '../../../../src/rpc
 import { Forwarder } from '../../../../src/server/peers/forwarder.ts';
 import { NodeRoutes } from '../../../../src/server/peers/node-routes.ts';
 import { silentLogger as logger } from '../../../../src/telemetry/logger.ts';
+import { memoryOf } from '../../../support/listen-options.ts';
 import { ServerCluster } from '../../../support/server-cluster.ts';
 
 const MIB = 1 << 20;
@@ -63,7 +63,7 @@ async function forwarded({ nodeId = 2, budgetBytes = 64 * MIB } = {}) {
   const limits = { maxMessageBytes: MIB };
   const broker = { nodeId: 2, image: { brokers: new Map() } } as never;
   const routes = new NodeRoutes({ ...limits, env, logger, broker, handlers, peers: undefined });
-  const memory = new MemoryBudget(budgetBytes);
+  const memory = memoryOf(budgetBytes);
   const forwarder = new Forwarder({ nodeId: 1, routes, timers: env.timers, memory });
   const transport = new InProcessTransport({ onUnexpectedError: expect.unreachable }, env.timers);
   await transport.listen('one:1', forwarder.around(handlers), limits);

@@ -1,13 +1,13 @@
-import type { MemoryAccount } from './transport.ts';
+import type { RequestMemory } from './request-memory.ts';
 
 /** What one request has taken of the memory that all calls share. */
 export class MemoryCharge {
-  readonly #memory: MemoryAccount;
+  readonly #memory: RequestMemory;
   #bytes = 0;
   /** The part of them that is for the worst case of unpacking and decoding. */
   #reserveBytes = 0;
 
-  constructor(memory: MemoryAccount) {
+  constructor(memory: RequestMemory) {
     this.#memory = memory;
   }
 

@@ -13,10 +13,8 @@ export interface ProcessMemory {
 type ReadText = (path: string) => Promise<string>;
 
 export async function processMemory(): Promise<ProcessMemory> {
-  const realBytes = Math.min(
-    seenBytes(),
-    await cgroupLimit((path) => readFile(path, 'utf8').catch(() => '')),
-  );
+  const read: ReadText = (path) => readFile(path, 'utf8').catch(() => '');
+  const realBytes = Math.min(totalmem(), await cgroupLimit(read, process.constrainedMemory()));
   const flags = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' ');
   return {
     realBytes,
@@ -36,18 +34,34 @@ export const hasMemoryLimit = async (): Promise<boolean> =>
 
 const seenBytes = (): number => Math.min(totalmem(), process.constrainedMemory() || Infinity);
 
-/** Node.js reads only the process's own cgroup, but a pod or a systemd slice limits a parent. */
-export async function cgroupLimit(read: ReadText): Promise<number> {
+/**
+ * Node.js reads only the process's own cgroup, but a pod, a task or a systemd slice limits a parent.
+ * On cgroup v1 it also reports a soft limit, which the process may exceed.
+ *
+ * @param reportedBytes by Node.js; 0 for none
+ */
+export async function cgroupLimit(read: ReadText, reportedBytes = 0): Promise<number> {
   const groups = await read('/proc/self/cgroup');
   const v1 = /^\d+:(?:\w+,)*memory(?:,\w+)*:(.*)$/m.exec(groups)?.[1];
   const names = (v1 ?? /^0::(.*)$/m.exec(groups)?.[1] ?? '').split('/').filter(Boolean);
   const root = v1 === undefined ? '/sys/fs/cgroup' : '/sys/fs/cgroup/memory';
-  const files = v1 === undefined ? ['memory.max', 'memory.high'] : ['memory.limit_in_bytes'];
-  const paths = Array.from({ length: names.length + 1 }, (_, depth) =>
-    files.map((file) => [root, ...names.slice(0, depth), file].join('/')),
+  const folders = [root, ...names.map((_, at) => [root, ...names.slice(0, at + 1)].join('/'))];
+  const sizesIn = (file: string, pattern = /^(\d+)$/m): Promise<number[]> =>
+    Promise.all(
+      folders.map(async (each) => Number(pattern.exec(await read(`${each}/${file}`))?.[1])),
+    );
+  const [soft, ...hard] = await Promise.all(
+    v1 === undefined
+      ? [[] as number[], sizesIn('memory.max'), sizesIn('memory.high')]
+      : [
+          sizesIn('memory.soft_limit_in_bytes'),
+          sizesIn('memory.limit_in_bytes'),
+          // A container does not see the folders above its own.
+          sizesIn('memory.stat', /^hierarchical_memory_limit (\d+)$/m),
+        ],
   );
-  const texts = await Promise.all(paths.flat().map((path) => read(path)));
-  return Math.min(...texts.map((text) => Number(text) || Infinity));
+  const limits = [...hard.flat(), soft!.includes(reportedBytes) ? 0 : reportedBytes];
+  return Math.min(...limits.filter((bytes) => bytes > 0));
 }
 
 /**

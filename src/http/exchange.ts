@@ -4,6 +4,7 @@ import type { Timer, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { MemoryOwner } from '../model/memory-pool.ts';
 import { CALLER_GONE } from '../rpc/error-message.ts';
+import { destroyWhenFrozen } from '../rpc/frozen-sockets.ts';
 import { SendQueue, type UnsentMessages } from '../rpc/grpc/unsent-messages.ts';
 import { MemoryCharge } from '../rpc/memory/memory-charge.ts';
 import type { CallLimits, ListenOptions } from '../rpc/transport.ts';
@@ -84,6 +85,14 @@ export class Exchange {
   /** Makes this response the last of its connection. */
   endKeepAlive(): void {
     this.#response.shouldKeepAlive = false;
+  }
+
+  /** The node stops, and does not wait for a client that reads nothing. */
+  stop(): void {
+    this.endKeepAlive();
+    // Without a listener, Node would also end a call that still runs.
+    this.#response.on('timeout', () => {});
+    destroyWhenFrozen(this.request.socket);
   }
 
   tryHold(bytes: number, reserveBytes = 0): boolean {

@@ -100,7 +100,7 @@ export class HttpApi {
   stop(): void {
     this.#isStopping = true;
     this.#stalls.stop();
-    for (const open of this.#open.values()) for (const exchange of open) exchange.endKeepAlive();
+    for (const open of this.#open.values()) for (const exchange of open) exchange.stop();
     for (const stream of this.#streams) stream.abort(new ApiError(Errors.BROKER_STOPPING));
   }
 

@@ -1,6 +1,7 @@
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import { type Address, formatAddress, parseAddress } from '../rpc/address.ts';
+import { destroyWhenFrozen } from '../rpc/frozen-sockets.ts';
 import { ConnectionLimits } from '../rpc/grpc/connection-limits.ts';
 import { awaitFirstBytes } from '../rpc/tls/first-byte.ts';
 import { followRenewals, secureContextOf } from '../rpc/tls/renewals.ts';
@@ -251,7 +252,7 @@ class SocketWire implements Wire {
   }
 
   close(isGraceful: boolean): void {
-    if (isGraceful) this.#socket.end(() => this.#socket.destroy());
+    if (isGraceful) destroyWhenFrozen(this.#socket.end(() => this.#socket.destroy()));
     else this.#socket.destroy();
   }
 }

@@ -118,7 +118,7 @@ export interface ListenOptions extends ConnectOptions {
    */
   readonly memory: RequestMemory;
   /** Charged for each open stream in place of `memory`, so that idle ones block no request. */
-  readonly streams?: StreamAccount;
+  readonly streams?: (path: string) => StreamAccount;
   /** Called for connections and calls that the server has ended, with the limit or reason. */
   readonly onRefused: OnRefused;
   /** Whether to serve gRPC reflection, which describes the public API. Off by default. */

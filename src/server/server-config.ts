@@ -195,6 +195,6 @@ export const serverSettings: SettingGroup<ServerConfig> = {
     key: 'shutdown.timeout.ms',
     default: 25_000,
     min: 0,
-    doc: 'How long a graceful stop waits for open streams before it closes them, and then for the disk (at least 10 s).',
+    doc: 'How long a graceful stop waits for open streams before it closes them, and then for the disk (at least 10 s). A client that reads nothing is cut off within 8 s.',
   }),
 };

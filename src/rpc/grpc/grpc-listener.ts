@@ -16,6 +16,7 @@ import { memoryOwnerOf } from '../../model/memory-pool.ts';
 import { formatAddress, parseAddress } from '../address.ts';
 import { admit } from '../admit.ts';
 import { isOutcome, refusalOf, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
+import { FROZEN_MS } from '../frozen-sockets.ts';
 import { Arrival } from '../memory/arrival.ts';
 import type { RequestMemory } from '../memory/request-memory.ts';
 import { CallDemultiplexer } from '../multiplex/call-demultiplexer.ts';
@@ -184,21 +185,23 @@ class GrpcListener implements Listener {
     const stopping = rpcStatusOfError(Errors.BROKER_STOPPING);
     // Health watchers have been notified, and `close` does not wait for them.
     for (const call of this.#standardCalls) call.sendStatus(toGrpcStatus(stopping));
-    await new Promise<void>((resolve) => {
-      let destroy = this.#timers.after(graceMs, () => {
-        for (const call of this.#open) call.fail(stopping);
-        destroy = this.#timers.after(ABORT_GRACE_MS, () => {
-          this.#server.forceShutdown();
-          this.#guard.destroyAll();
-          resolve();
-        });
-      });
-      // Refuses new connections and calls, and calls back when the open ones have ended.
-      this.#server.tryShutdown(() => {
-        destroy.cancel();
-        resolve();
-      });
-    });
+    // Refuses new connections and calls, and calls back when the open ones have ended.
+    const ended = Promise.withResolvers<true>();
+    this.#server.tryShutdown(() => ended.resolve(true));
+    const endsWithin = (ms: number): Promise<boolean> => {
+      const late = Promise.withResolvers<false>();
+      const timer = this.#timers.after(ms, () => late.resolve(false));
+      return Promise.race([ended.promise, late.promise]).finally(() => timer.cancel());
+    };
+    // Once all calls are answered, only clients that read nothing keep their connections.
+    for (let leftMs = graceMs, isAnswered = false; leftMs > 0 && !isAnswered; leftMs -= FROZEN_MS) {
+      isAnswered = this.#open.size === 0;
+      if (await endsWithin(Math.min(leftMs, FROZEN_MS))) return;
+    }
+    for (const call of this.#open) call.fail(stopping);
+    if (await endsWithin(ABORT_GRACE_MS)) return;
+    this.#server.forceShutdown();
+    this.#guard.destroyAll();
   }
 
   /** Takes over streams before grpc-js puts a Node stream on top of them. */
@@ -228,7 +231,7 @@ class GrpcListener implements Listener {
         // Not earlier: if a call is cancelled before this point, grpc-js never reports its end.
         this.#open.add(stream);
         this.#intakes.set(intake, end);
-        intake.open(service.streams.has(path) ? limits.streams : undefined);
+        intake.open(service.streams.has(path) ? limits.streams?.(path) : undefined);
         this.#admit(call, headers, unread, open, (status) => stream.fail(status));
       });
       return intercept(call, { start: (next) => next(listener) });

@@ -4,6 +4,8 @@ import { FIXED_BYTES } from '../../model/fixed-costs.ts';
 import { StateAccount } from '../../model/state-account.ts';
 import type { StateBudget } from '../../model/state-budget.ts';
 import { STATE_STEPS } from '../../model/state-steps.ts';
+import { keyMethods } from '../../rpc/api/key-service.ts';
+import { produceMethod } from '../../rpc/api/log-service.ts';
 import type { StreamAccount } from '../../rpc/transport.ts';
 
 const EVERY_MS = 5_000;
@@ -24,9 +26,23 @@ export function chargeConnections(
   ).start();
 }
 
-/** Charges the open gRPC streams of clients to the node's budget. */
-export function streamAccountOf(budget: StateBudget): StreamAccount {
-  const account = new StateAccount(budget, 'streams', '');
+const REMEDY = 'close workers, consumers or producers';
+const WRITES: ReadonlySet<string> = new Set([produceMethod.path, keyMethods.append.path]);
+
+/**
+ * Charges the open gRPC streams of clients to the node's budget. Those of writers are a kind of
+ * their own, so idle workers and readers cannot lock them out.
+ */
+export function streamAccountsOf(budget: StateBudget): (path: string) => StreamAccount {
+  const writers = accountOf(budget, 'write-streams');
+  const others = accountOf(budget, 'streams');
+  return (path) => (WRITES.has(path) ? writers : others);
+}
+
+function accountOf(budget: StateBudget, kind: string): StreamAccount {
+  const account = new StateAccount(budget, kind, '');
+  // Streams come with requests, so they must fit beside full buffers.
+  const mostBytes = Math.max(STATE_STEPS.refuseClients.minBytes, budget.heap.limitBytes / 2);
   let heldBytes = 0;
   const add = (bytes: number): undefined => {
     heldBytes += bytes;
@@ -34,10 +50,13 @@ export function streamAccountOf(budget: StateBudget): StreamAccount {
   };
   return {
     limit: 'state.heap.bytes',
-    open: (bytes) =>
-      account.hasReached(STATE_STEPS.refuseClients)
-        ? account.whyRefused('another stream', 'close workers, consumers or producers')
-        : add(bytes),
+    open(bytes) {
+      if (heldBytes + bytes > mostBytes)
+        return `the node has no memory for another stream, as those of its kind take half of state.heap.bytes; ${REMEDY}, or give the node more memory`;
+      return account.hasReached(STATE_STEPS.refuseClients)
+        ? account.whyRefused('another stream', REMEDY)
+        : add(bytes);
+    },
     close: (bytes) => add(-bytes),
   };
 }

@@ -27,7 +27,7 @@ import { Forwarder } from '../peers/forwarder.ts';
 import { NodeRoutes } from '../peers/node-routes.ts';
 import type { ServerConfig } from '../server-config.ts';
 import { SERVER_VERSION } from '../version.ts';
-import { streamAccountOf } from './connection-memory.ts';
+import { streamAccountsOf } from './connection-memory.ts';
 import type { ServingNode } from './console-client.ts';
 import { ConsoleHandler } from './console-handler.ts';
 import { type HttpEndpoint, type Readiness, serveHttp } from './http.ts';
@@ -168,7 +168,7 @@ export class Listeners {
       peers,
     });
     this.grpcApi = api;
-    const streams = streamAccountOf(broker.services.stateBudget);
+    const streams = streamAccountsOf(broker.services.stateBudget);
     this.grpcLimits = { ...grpc, memory, streams, onRefused };
     this.routes = routes;
     this.#recordCalls = new RecordCalls(api, parseSettings(gatewaySettings, this.#settings), {

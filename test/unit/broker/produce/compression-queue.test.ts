@@ -103,7 +103,7 @@ test('a batch stays as it is if it would not fit, not shrink, or take too much m
 test('growth counts against the memory of requests', async () => {
   const { world, send, codecs } = await open('uncompressed');
   const { memory } = world.broker.services;
-  const others = memory.limitBytes - 150_000;
+  const others = memory.runningBytes - 150_000;
   memory.tryTake(others);
   await send(batch(gzip, 100_000), batch(gzip, 100_000));
   expect(await codecs()).toEqual([none, gzip]);

@@ -15,7 +15,7 @@ import { runJobs } from './jobs.ts';
 import { runKeyIndex } from './key-index.ts';
 import { runManyGroups } from './many-groups.ts';
 import { manyTopics } from './many-topics.ts';
-import { runMemory, STATE_LOADS } from './memory/main.ts';
+import { MEMORY_KINDS, runMemory } from './memory/main.ts';
 import { ClusterNodes } from './nodes.ts';
 import { pauseLoads } from './pause-loads.ts';
 import { runPauses } from './pauses.ts';
@@ -64,7 +64,7 @@ const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--roun
   waiting   what clients cost that wait: for an outage, for one key, beside a partition without a leader, or for work
             parts: ${WAITING_PARTS.join(', ')}
   memory    fills nodes of --mib with ten times the state that fits (--percent of that), and kills one; whether the others hold
-            kinds: ${Object.keys(STATE_LOADS).join(', ')}
+            kinds: ${MEMORY_KINDS.join(', ')}
   idle      the CPU of three empty nodes; --compare runs those of that commit beside them
   pauses    how long large work stops the event loop of a node; --compare measures the nodes of that commit instead
             loads: ${Object.keys(pauseLoads).join(', ')}`;

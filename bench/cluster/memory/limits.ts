@@ -24,12 +24,13 @@ export function limitsOf(ids: readonly number[], mib: number): Limits {
   }
 }
 
-/** A cgroup for each node, below that of this process. The first node is limited by a parent. */
+/** A cgroup for each node, below that of this process. The first of several is limited by a parent. */
 function cgroups(ids: readonly number[], mib: number): Limits {
   const own = /^\d+:memory:(.*)$/m.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1];
   if (own === undefined) throw new Error('the memory controller of cgroup v1 is missing');
   const limited = (id: number) => join('/sys/fs/cgroup/memory', own, `varve-${process.pid}-${id}`);
-  const joined = (id: number) => (id === ids[0] ? join(limited(id), 'node') : limited(id));
+  const joined = (id: number) =>
+    ids.length > 1 && id === ids[0] ? join(limited(id), 'node') : limited(id);
   const set = (id: number, to: number): void =>
     writeFileSync(join(limited(id), 'memory.limit_in_bytes'), `${to * MIB}`);
   const made: string[] = [];
@@ -50,7 +51,7 @@ function cgroups(ids: readonly number[], mib: number): Limits {
     throw error;
   }
   return {
-    name: `in cgroups (node ${ids[0]}: the limit is its parent's)`,
+    name: ids.length > 1 ? `in cgroups (node ${ids[0]}: the limit is its parent's)` : 'in a cgroup',
     isEnforced: true,
     prefix: (id) => ['sh', '-c', 'echo $$ > "$0/cgroup.procs" && exec "$@"', joined(id)],
     nodeFlags: [],

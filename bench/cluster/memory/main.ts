@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Client, connect } from '../../../src/client/main.ts';
 import { sleep } from '../../load/clock.ts';
@@ -10,10 +10,13 @@ import { emptyQueues } from './empty-queues.ts';
 import { keyIndexes, segmentIndexes } from './indexes.ts';
 import { manyKeys, retries } from './jobs.ts';
 import { type Limits, limitsOf } from './limits.ts';
+import { type LoneRun, peakMibOf, stateOf } from './lone-node.ts';
+import { fullOfPartitions } from './partitions.ts';
 import { shortProducers } from './producers.ts';
+import { allRequests } from './requests.ts';
 import { PARTITIONS, type StateLoad, TOPIC } from './state-load.ts';
 
-export const STATE_LOADS: Readonly<Record<string, StateLoad>> = {
+const STATE_LOADS: Readonly<Record<string, StateLoad>> = {
   retries,
   keys: manyKeys,
   queues: emptyQueues,
@@ -27,7 +30,13 @@ export const STATE_LOADS: Readonly<Record<string, StateLoad>> = {
   'segment-indexes': segmentIndexes,
 };
 
-const MIB = 1024 ** 2;
+const LONE_RUNS: Readonly<Record<string, LoneRun>> = {
+  requests: allRequests,
+  partitions: fullOfPartitions,
+};
+
+export const MEMORY_KINDS: readonly string[] = Object.keys({ ...STATE_LOADS, ...LONE_RUNS });
+
 const IDS = [1, 2, 3];
 const BYSTANDER_MS = 120_000;
 /** The survivors have this long to take the state over. */
@@ -42,22 +51,32 @@ export async function runMemory(
   mib: number,
   share: number,
 ): Promise<number> {
-  const all = Object.keys(STATE_LOADS);
   let hasHeld = true;
-  for (const kind of kinds.length > 0 ? kinds : all) {
-    const load = STATE_LOADS[kind];
-    if (load === undefined) throw new Error(`${kind} is none of ${all.join(', ')}`);
+  for (const kind of kinds.length > 0 ? kinds : MEMORY_KINDS) {
+    if (!MEMORY_KINDS.includes(kind))
+      throw new Error(`${kind} is none of ${MEMORY_KINDS.join(', ')}`);
+    const lone = LONE_RUNS[kind];
+    const ids = lone ? [1] : IDS;
     mkdirSync(join(folder, kind));
-    using limits = limitsOf(IDS, mib);
+    using limits = limitsOf(ids, mib);
     const nodes = new ClusterNodes(
       join(folder, kind),
-      IDS,
+      ids,
       { ...wires, prefix: limits.prefix },
-      { program: [...limits.nodeFlags, ENTRY], servesHttp: true },
+      {
+        program: [...limits.nodeFlags, ENTRY],
+        servesHttp: true,
+        settings: lone?.settingsIn(join(folder, kind)) ?? [],
+      },
     );
     console.log(`${kind}, with ${mib} MiB ${limits.name}`);
     try {
-      const peakMib = await drive(nodes, limits, load, (share * mib) / 512);
+      if (lone !== undefined) {
+        await nodes.start(1);
+        await lone.run(nodes);
+        continue;
+      }
+      const peakMib = await drive(nodes, limits, STATE_LOADS[kind]!, (share * mib) / 512);
       console.log(`  no node has died; the highest RSS was ${peakMib} MiB`);
       // RSS includes pages of the program that processes share, so it only stands in for a cgroup.
       hasHeld &&= limits.isEnforced || peakMib <= mib;
@@ -83,10 +102,8 @@ async function drive(
   const check = async (when: string, ids: readonly number[]): Promise<void> => {
     console.log(`  ${when}`);
     for (const id of ids) {
-      if (!nodes.isRunning(id)) throw new Error(`node ${id} has died`);
-      const status = readFileSync(`/proc/${nodes.pid(id)}/status`, 'utf8');
-      peaks.push(Math.round(Number(/VmHWM:\s*(\d+)/.exec(status)![1]) / 1024));
-      console.log(`    node ${id}, MiB: highest RSS ${peaks.at(-1)}, ${await stateOf(nodes, id)}`);
+      peaks.push(peakMibOf(nodes, id));
+      console.log(`    node ${id}, MiB: ${await stateOf(nodes, id)}`);
     }
     await runOtherJobs();
   };
@@ -116,15 +133,4 @@ async function bystander(client: Client): Promise<() => Promise<void>> {
   };
   await runJobs();
   return runJobs;
-}
-
-async function stateOf(nodes: ClusterNodes, id: number): Promise<string> {
-  const response = await fetch(`http://${nodes.httpAddress(id)}/metrics`);
-  const text = await response.text();
-  if (!response.ok) return `no metrics (status ${response.status} ${text})`;
-  const heap = Number(/^nodejs_heap_size_used_bytes (\d+)/m.exec(text)![1]);
-  const kinds = [...text.matchAll(/^varve_state_bytes\{memory="(.+)",kind="(.+)"\} (.+)/gm)]
-    .filter(([, , , bytes]) => Number(bytes) >= MIB)
-    .map(([, memory, kind, bytes]) => `${kind} (${memory}) ${Math.round(Number(bytes) / MIB)}`);
-  return [`heap ${Math.round(heap / MIB)}`, ...kinds].join(', ');
 }

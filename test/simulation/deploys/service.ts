@@ -60,11 +60,16 @@ export async function serve(client: Client, version: Version, deps: ServiceDeps)
       history.handle('group', record.value!, record.topic);
     }
   };
-  const consuming = consume([store]).catch((error) => {
-    if (error.code !== 'POLICY_VIOLATION') throw error;
-    company.count('groups refused on a copy');
-    return consume(stores.slice(-2));
-  });
+  const hasMoved = (error: unknown): boolean => `${error}`.includes(`${store} has moved`);
+  const consuming = consume([store])
+    .catch((error) => {
+      if (error.code !== 'POLICY_VIOLATION' || hasMoved(error)) throw error;
+      company.count('groups refused on a copy');
+      return consume(stores.slice(-2));
+    })
+    .catch((error) => {
+      if (!hasMoved(error)) throw error;
+    });
   const projection = client.databaseProjection(store, {
     name: 'books',
     version: version.projectionVersion,
@@ -87,7 +92,7 @@ export async function serve(client: Client, version: Version, deps: ServiceDeps)
     }
   };
   const projecting = projection.done.catch((error) => {
-    if (!`${error}`.includes(`${store} has moved`)) throw error;
+    if (!hasMoved(error)) throw error;
     company.count('projections refused on a moved store');
   });
   deps.onReady();

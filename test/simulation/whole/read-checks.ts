@@ -46,13 +46,14 @@ async function checkRecords(
 ): Promise<Violation[]> {
   const { model } = company;
   const read = records.flatMap(({ value }) => model.entriesIn(value));
+  const overtakenIn = (entries: readonly Entry[]): Entry[] =>
+    entries
+      .filter(({ wasScheduled }) => !wasScheduled)
+      .filter((one, at, all) => at > 0 && one.serial < all[at - 1]!.serial);
   const overtaken = [...Map.groupBy(records, ({ partition }) => partition).values()].flatMap(
-    (own) =>
-      own
-        .flatMap(({ value }) => model.entriesIn(value))
-        .filter(({ wasScheduled }) => !wasScheduled)
-        .filter((one, at, all) => at > 0 && one.serial < all[at - 1]!.serial),
+    (own) => overtakenIn(own.flatMap(({ value }) => model.entriesIn(value))),
   );
+  const overtakenByKey = [...Map.groupBy(read, ({ key }) => key).values()].flatMap(overtakenIn);
   const missing = () =>
     model.owed([topic.name]).filter((one) => !isMarker(one) && !read.includes(one));
   // A job that has died holds retention no longer, and the model may not have seen its letter yet.
@@ -71,6 +72,7 @@ async function checkRecords(
       read.filter((one, at) => read.indexOf(one) < at),
     ),
     ...violationsFor('a partition keeps the order of writes', overtaken),
+    ...violationsFor('a key keeps the order of writes, also in a new partition', overtakenByKey),
   ]);
   if (owed.length > 0)
     return owed.flatMap((one) =>

@@ -1,3 +1,4 @@
+import { delay } from '../../env/abortable.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type {
   Broker,
@@ -5,15 +6,15 @@ import type {
   MetadataVersions,
 } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ClusterSurvey, SurveyedBroker } from '../api/admin-cluster.ts';
-import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import { VarveError } from '../errors.ts';
+import type { AdminCalls } from './admin-calls.ts';
 
 /** More than the 1.5 s after which the controller fences a silent broker. */
 const PROBE_MS = 2_000;
 
 /** @param describe asks any broker */
 export async function surveyCluster(
-  channels: BrokerChannels,
+  { channels, env }: Pick<AdminCalls, 'channels' | 'env'>,
   describe: (confirmed: boolean) => Promise<DescribeClusterResponse>,
   signal: AbortSignal | undefined,
 ): Promise<ClusterSurvey> {
@@ -42,7 +43,11 @@ export async function surveyCluster(
       if (error.retriable) silent.add(nodeId);
     }
   };
+  const endMs = env.clock.monotonicMs() + PROBE_MS;
   await Promise.all(known.brokers.map(probe));
+  // A node that has just died refuses at once, before the controller has missed it.
+  if (silent.size > 0 && known.controllerId >= 0)
+    await delay(Math.max(0, endMs - env.clock.monotonicMs()), env.timers, signal);
   // The confirmation comes last, so it covers what has happened during the probes.
   const { clusterId, controllerId, brokers, fencedBrokers, confirmation, standby } =
     await describe(true);

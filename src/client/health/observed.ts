@@ -38,8 +38,10 @@ export function observer(
     silentIdsOf(survey).filter((id) => survey.isStale || survey.quorum?.unheardIds.includes(id)),
   );
   return (known) => {
-    const leaderId = gone.has(known.leaderId) ? -1 : known.leaderId;
     const isrIds = known.isrIds.filter((id) => !gone.has(id));
+    // A controller will elect another replica that is in sync.
+    const isLost = gone.has(known.leaderId) && (survey.isStale || isrIds.length === 0);
+    const leaderId = isLost ? -1 : known.leaderId;
     const offlineIds = known.replicaIds.filter(
       (id) => gone.has(id) || known.offlineIds.includes(id),
     );

@@ -24,7 +24,9 @@ function needOf(situation: Situation, id: NodeId, [applicant, twin]: readonly Ap
     otherwise: `if that is lost, ${ifLost}`,
   });
   const byHand = mount(`run "varve broker replace ${id}"`);
-  if (twin !== undefined || (broker !== undefined && broker.state !== 'fenced'))
+  const isInService = broker !== undefined && broker.state !== 'fenced';
+  const isHeardOf = situation.members.some((each) => each.nodeId === id && each.isHeardOf);
+  if (twin !== undefined || (isInService && isHeardOf))
     return {
       cause: `${waits}, and another process has the same id`,
       nextStep: 'stop one of them, or give it a node id of its own',
@@ -35,6 +37,11 @@ function needOf(situation: Situation, id: NodeId, [applicant, twin]: readonly Ap
       nextStep: mount(
         'restart it with an empty one, and keep the old one until the node is in sync',
       ),
+    };
+  if (isInService)
+    return {
+      cause: `${waits}, and its last session has not ended yet`,
+      nextStep: mount('check again in a moment'),
     };
   if (broker === undefined)
     return {

@@ -23,6 +23,7 @@ export const OF_USERS: readonly string[] = [
   'clock-wrong',
   'files-set-aside',
   'few-copies',
+  'minimum-too-high',
   'history-replaced',
   'queue-paused',
   'queue-holds-retention',

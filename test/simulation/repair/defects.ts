@@ -66,6 +66,10 @@ export class Defects {
     const stage = this.#stage;
     for (const id of stage.world.ids) {
       if (stage.serves(id) && isActive(stage.image.brokers.get(nodeId(id)))) continue;
+      if (this.#mishaps.volumes.isRejected(id)) {
+        yield { what: `node ${id} runs with its old disk`, namedBy: NEEDED, nodeId: id };
+        continue;
+      }
       if (!this.#mishaps.volumes.isMissed(id)) {
         yield { what: `node ${id} is out of service` };
         continue;
@@ -108,10 +112,8 @@ export class Defects {
     const isLive = topicState(topic) === 'live';
     const target = targetOf(state);
     const away = replicas.filter((id) => this.#absent.includes(id));
-    if (!this.#isServed(topic, index)) {
-      const kinds = isLive ? UNSERVED : [...UNSERVED, 'broker-down'];
-      return [{ what: `nobody serves ${name}`, namedBy: away.length > 0 ? kinds : undefined }];
-    }
+    if (!this.#isServed(topic, index))
+      return [{ what: `nobody serves ${name}`, namedBy: away.length > 0 ? UNSERVED : undefined }];
     const lost = target.filter((id) => this.#mishaps.lost.has(id));
     if (lost.length > 0)
       return lost.map((id) => {

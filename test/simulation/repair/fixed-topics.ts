@@ -4,6 +4,7 @@ import { connected } from '../actors/scene.ts';
 import type { Stage } from './stage.ts';
 
 export const SINGLE = 'single';
+export const DELETED = 'deleted';
 const PINNED = 'pinned';
 const CALL = { timeoutMs: 1_000 };
 
@@ -23,6 +24,11 @@ export async function createFixedTopics(stage: Stage): Promise<void> {
     await outcomesOf(admin.reassignPartitions({ partitions }, { ...CALL, force: true }));
     if (stage.plan.hasSingle)
       await admin.createTopic({ name: SINGLE, partitionCount: 1, replicationFactor: 1 }, CALL);
+    if (!stage.plan.hasDeleted) return;
+    const spec = { name: DELETED, partitionCount: ids.length, replicationFactor: 1 };
+    await admin.createTopic(spec, CALL);
+    // The storm must not leave it in use.
+    await admin.deleteTopics([DELETED], { timeoutMs: 120_000 });
   } catch (error) {
     if (!VarveError.is(error)) throw error;
   }

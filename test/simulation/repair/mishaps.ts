@@ -17,6 +17,8 @@ export class Mishaps {
   /** Nodes that stay away. Their disks are kept, as health may say that nothing else helps. */
   readonly lost = new Set<number>();
   readonly #stage: Stage;
+  /** Their old volume returns once the cluster has taken the empty disk. */
+  readonly #lateIds = new Set<number>();
   #endMs = 0;
 
   constructor(stage: Stage) {
@@ -28,6 +30,14 @@ export class Mishaps {
   schedule(mishaps: readonly Mishap[], spanMs: number): void {
     this.#endMs = this.#stage.world.nowMs + spanMs;
     for (const mishap of mishaps) this.#after(mishap.atMs, () => this.#run(mishap));
+  }
+
+  /** Mounts the late volumes over the disks that have replaced them. False if there are none. */
+  returnVolumes(): boolean {
+    const ids = [...this.#lateIds].filter((id) => this.#isSound(id) && this.#maySpare([id]));
+    this.#lateIds.clear();
+    for (const id of ids) this.volumes.remount(id);
+    return ids.length > 0;
   }
 
   /** Starts a new node on a machine of its own. */
@@ -60,6 +70,11 @@ export class Mishaps {
       if (!this.#unmount(id)) return false;
       const spanMs = random.below(random.pick([500, 4_000, 10_000]));
       this.#after(spanMs, () => this.lost.has(id) || this.volumes.remount(id));
+      return true;
+    },
+    'late volume': (id) => {
+      if (!this.#unmount(id)) return false;
+      this.#lateIds.add(id);
       return true;
     },
     'lost node': (id, random) => this.#lose([id], random),

@@ -6,7 +6,7 @@ import { hasReplicas } from '../../../src/controller/partitions/partition-change
 import { nodeId } from '../../../src/model/ids.ts';
 import { connected } from '../actors/scene.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
-import { SINGLE } from './fixed-topics.ts';
+import { DELETED, SINGLE } from './fixed-topics.ts';
 import type { Mishaps } from './mishaps.ts';
 import type { Stage } from './stage.ts';
 
@@ -43,8 +43,11 @@ export class Operator {
 
   /** Follows one piece of advice. False if there is none to follow. */
   async act(problems: readonly HealthProblem[]): Promise<boolean> {
+    this.#checkStarts(problems);
+    // Half of the time, replicas are dealt with before votes.
+    const ordered = this.#random.chance(0.5) ? problems : problems.toReversed();
     for (const kind of KINDS)
-      for (const problem of problems.filter((each) => each.kind === kind)) {
+      for (const problem of ordered.filter((each) => each.kind === kind)) {
         this.#stage.world.note(() => `ADVICE ${kind}: ${problem.cause}; ${problem.nextStep}`);
         if (!(await this.#follow(problem))) continue;
         this.#stage.count(`advice on ${kind}`);
@@ -53,12 +56,27 @@ export class Operator {
     return false;
   }
 
+  /** Only a controller can know that a node runs although it is kept out. */
+  #checkStarts(problems: readonly HealthProblem[]): void {
+    if (problems.some(({ kind }) => kind === 'no-controller')) return;
+    const { lost, volumes } = this.#mishaps;
+    for (const { nextStep } of problems) {
+      const ids = /\bstart nodes? ([\d, ]+)/.exec(nextStep)?.[1]?.split(',').map(Number) ?? [];
+      if (ids.some((id) => !lost.has(id) && (volumes.isMissed(id) || volumes.isRejected(id))))
+        this.#stage.violate('health advises starting no node that runs', nextStep);
+    }
+  }
+
   async #follow({ kind, nextStep, nodeIds, partitions }: HealthProblem): Promise<boolean> {
     const { image, sites, world } = this.#stage;
     const commands = [...nextStep.matchAll(/"varve ([^"]+)"/g)].map(([, command]) => command!);
     const only = (start: string): string[] => commands.filter((each) => each.startsWith(start));
     if (kind === 'partition-offline' && `${partitions}` === `${SINGLE}-0`)
       return await this.#run(only('partition recreate'));
+    const isOurs = partitions.some((name) => name.startsWith(`${DELETED}~`));
+    if (kind === 'deleted-topic-waiting' && isOurs && this.#random.chance(0.7))
+      return await this.#run(only('topic purge').map((each) => each.replace('NAME', DELETED)));
+    if (nodeIds.some((id) => this.#mishaps.volumes.isRejected(id))) return this.#bringBack(nodeIds);
     if (KINDS.indexOf(kind) < KINDS.indexOf('repair-needed')) return this.#bringBack(nodeIds);
     if (kind === 'broker-down') {
       const id = nodeId(nodeIds[0]!);
@@ -80,6 +98,12 @@ export class Operator {
 
   #bringBack(ids: readonly number[]): boolean {
     const { lost, volumes } = this.#mishaps;
+    const rejectedId = ids.find((each) => !lost.has(each) && volumes.isRejected(each));
+    if (rejectedId !== undefined) {
+      volumes.uncover(rejectedId);
+      this.#stage.count('old disks taken away on advice', `node ${rejectedId}`);
+      return true;
+    }
     const id = ids.find((each) => lost.has(each) || volumes.isMissed(each));
     if (id === undefined) return false;
     if (lost.has(id)) this.#mishaps.bringBack(id);
@@ -129,6 +153,8 @@ async function carryOut(admin: Admin, [noun, verb, ...words]: readonly string[])
       return await admin.removeVoter(ids[0]!, CALL);
     case 'partition recreate':
       return await admin.recreatePartition({ topic: words[0]!, partition: ids[1]! }, CALL);
+    case 'topic purge':
+      return await admin.purgeTopic(words[0]!, CALL);
     case 'cluster rebalance':
       return words.includes('--cancel')
         ? check(await outcomesOf(admin.cancelMoves(CALL)))

@@ -6,6 +6,7 @@ import type { MetadataWatch } from './metadata-watch.ts';
 import type { Mishaps } from './mishaps.ts';
 import { Operator } from './operator.ts';
 import type { Stage } from './stage.ts';
+import { TrialStops } from './trial-stops.ts';
 
 const STEP_MS = 1_000;
 /** Longer than a node that has failed again and again is held back, and then distrusted. */
@@ -14,8 +15,6 @@ const PATIENCE_MS = 120_000;
 const STEADY_CHECKS = 3;
 /** Advice that does not heal would go on for ever. */
 const MAX_ACTIONS = 25;
-/** An old disk that may be taken or refused has had its chance by then. */
-const UNCOVER_MS = 8_000;
 const RESTING_DELAYS = 3;
 /** The operator of this suite runs commands, and edits no node's settings. */
 const IGNORED = [...OF_USERS, 'voter-list-outdated'];
@@ -27,6 +26,7 @@ export class Recovery {
   readonly #watch: MetadataWatch;
   readonly #health: HealthChecks;
   readonly #operator: Operator;
+  readonly #trials: TrialStops;
   #actions = 0;
 
   constructor(stage: Stage, mishaps: Mishaps, watch: MetadataWatch) {
@@ -35,6 +35,7 @@ export class Recovery {
     this.#watch = watch;
     this.#health = new HealthChecks(stage.world);
     this.#operator = new Operator(stage, mishaps);
+    this.#trials = new TrialStops(stage);
   }
 
   /**
@@ -45,9 +46,11 @@ export class Recovery {
     const { world, plan } = this.#stage;
     let [sinceMs, last, sameChecks] = [world.nowMs, '', 0];
     for (; ; await world.cluster.pass(STEP_MS)) {
-      if (world.nowMs - sinceMs > UNCOVER_MS)
-        for (const id of world.ids) this.#mishaps.volumes.uncover(id);
       const problems = await this.#problems();
+      if (await this.#trials.afterCheck(problems)) {
+        [sinceMs, last] = [world.nowMs, ''];
+        continue;
+      }
       const defects = new Defects(this.#stage, this.#mishaps, problems).all();
       if (defects.length + problems.length === 0) return;
       const open = defects.filter((each) => !isNamed(each, problems));

@@ -4,6 +4,7 @@ import { SimulatedRandom } from '../env/simulated-random.ts';
 export const MISHAP_KINDS = [
   'empty disk',
   'unmounted volume',
+  'late volume',
   'lost node',
   'lost zone',
   'growth',
@@ -26,6 +27,8 @@ export interface RepairPlan extends ClusterPlan {
   readonly laterMishaps: readonly Mishap[];
   /** Whether a topic has one replica. Its node cannot be replaced, so most seeds have none. */
   readonly hasSingle: boolean;
+  /** Whether a deleted topic has a single replica on each node. */
+  readonly hasDeleted: boolean;
 }
 
 export interface Site {
@@ -83,6 +86,7 @@ export function drawRepairPlan(seed: number): RepairPlan {
     mishaps,
     laterMishaps: draw(3, 0, delayMs + 2_000),
     hasSingle: random.chance(0.25),
+    hasDeleted: random.chance(0.3),
   };
 }
 

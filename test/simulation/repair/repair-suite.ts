@@ -31,6 +31,10 @@ const NEEDED = [
   'command: quorum add-voter',
   'command: quorum remove-voter',
   'command: cluster rebalance',
+  'command: topic purge',
+  'old disks taken away on advice',
+  'trial stops with warnings',
+  'trial stops without warnings',
   'nodes added on advice',
   'nodes brought back on advice',
 ];
@@ -80,6 +84,7 @@ function repairLoad(stage: Stage): ClusterLoad {
       mishaps.schedule(plan.laterMishaps, spanMs);
       await world.cluster.pass(spanMs);
       await recovery.untilWhole();
+      if (mishaps.returnVolumes()) await recovery.untilWhole();
     },
     checkRest: () => recovery.expectRest(),
     violations: () => [...load.violations(), ...stage.violations],

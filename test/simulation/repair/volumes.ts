@@ -8,7 +8,7 @@ import type { DiskState } from '../env/disk-state.ts';
 import type { Stage } from './stage.ts';
 
 const POLL_MS = 20;
-/** How long an operator tries an old disk that the cluster has replaced. */
+/** How long an old disk that the cluster has replaced is watched. Then it waits for health. */
 const TRIAL_MS = 2_500;
 
 /**
@@ -28,7 +28,7 @@ export class Volumes {
 
   /** Whether a node has a second disk, and it is still open which one counts. */
   isOpen(id: number): boolean {
-    return this.waits(id) || (this.#covered.has(id) && !this.#isAccepted(id));
+    return this.waits(id) || this.isRejected(id);
   }
 
   /** Whether a node has got an empty disk, and is not yet a broker with it. */
@@ -60,15 +60,17 @@ export class Volumes {
     if (isLate) this.#expectRefusal(id, old, logs, stage.world.nowMs + TRIAL_MS);
   }
 
-  /** Goes back to the new disk of a node whose old one was given up, and is not taken. */
-  uncover(id: number): boolean {
-    const fresh = this.#covered.get(id);
-    if (fresh === undefined || this.#isAccepted(id) || !this.#isGivenUp(id, this.#diskOf(id)))
-      return false;
+  /** Whether a node runs on its old disk, which the cluster has given up. */
+  isRejected(id: number): boolean {
+    return this.#covered.has(id) && !this.#isAccepted(id);
+  }
+
+  /** Goes back to the new disk of such a node. */
+  uncover(id: number): void {
+    const fresh = this.#covered.get(id)!;
     this.#covered.delete(id);
     this.#stage.world.refusable.delete(id);
     this.#unmounted.set(id, this.#swap(id, fresh));
-    return true;
   }
 
   /** Any disk may have the id while the broker has no replicas, or waits for its replacement. */
@@ -83,7 +85,7 @@ export class Volumes {
       stage.violate('a replaced disk is refused and untouched', `node ${id} ${what} its old disk`);
     } else if (world.nowMs < endMs)
       world.cluster.scheduler.after(POLL_MS, () => this.#expectRefusal(id, old, logs, endMs));
-    else if (this.uncover(id)) stage.count('old disks refused', `node ${id}`);
+    else stage.count('old disks refused', `node ${id}`);
   }
 
   #diskOf(id: number): DiskState {

@@ -56,7 +56,21 @@ test('a node that nobody hears counts as down before it is fenced', async () => 
   expect(kindsOf(await world.problems())).toEqual(
     expect.arrayContaining(['warning broker-silent', 'error no-voter-to-spare']),
   );
-  expect((await world.problems()).flatMap(({ partitions }) => partitions)).toContain('t-0');
+  expect(await world.problems()).toContainEqual(
+    expect.objectContaining({
+      kind: 'under-replicated',
+      partitions: expect.toSatisfy((all) => all.length === 6),
+    }),
+  );
+});
+
+test('health fails at once after a node has been restarted with an empty disk', async () => {
+  const world = await running('   ', { 'cluster.repair': 'off' });
+  const id = ((await world.cluster.controller(1)) % 3) + 1;
+  world.cluster.crash(id, 'power');
+  world.cluster.wipe(id);
+  world.boot(id).catch(() => {});
+  expect(kindsOf(await world.problems())).toContain('error no-voter-to-spare');
 });
 
 test('a topic that needs all its replicas only gets a warning', async () => {

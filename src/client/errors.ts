@@ -1,3 +1,5 @@
+import { withHowToConfirm } from '../model/confirmation.ts';
+import { withParts } from '../model/error-parts.ts';
 import { type ErrorName, Errors, type ProtocolError } from '../model/errors.ts';
 import { errorOfRpcStatus, fromErrorMessage } from '../rpc/error-message.ts';
 import type { Error as ErrorMessage } from '../rpc/generated/varve/v1/error.ts';
@@ -136,10 +138,15 @@ export class VarveError extends Error {
   }
 }
 
-/** @param subject what failed, such as `orders-3`; prefixed to the broker's message */
-export function errorOfMessage(message: ErrorMessage, subject: string): VarveError {
+/** @param subject what failed, such as `orders-3`; it comes first, unless the broker has named it */
+export function errorOfMessage(
+  message: ErrorMessage,
+  subject: string,
+  ...names: string[]
+): VarveError {
   const { error, message: text } = fromErrorMessage(message);
-  return varveErrorOf(error, text.startsWith(`${subject} `) ? text : `${subject}: ${text}`);
+  const isNamed = text.startsWith(`${subject} `) || names.some((name) => text.includes(name));
+  return withParts(varveErrorOf(error, isNamed ? text : `${subject}: ${text}`), { detail: text });
 }
 
 export function varveErrorOf(
@@ -148,7 +155,7 @@ export function varveErrorOf(
   options?: ErrorOptions,
 ): VarveError {
   const { name, retriable, reason } = error;
-  return new VarveError(name, message, { ...options, retriable, reason });
+  return new VarveError(name, withHowToConfirm(error, message), { ...options, retriable, reason });
 }
 
 /**
@@ -165,11 +172,32 @@ export function errorOfStatus(status: RpcStatus, subject: string): VarveError {
   return new VarveError(error.name, `${subject}: ${status.message}`, { cause, retriable });
 }
 
+/** A call that has failed. */
+export interface FailedCall {
+  readonly name: string;
+  /** Its address, or its node id. */
+  readonly broker: string | number;
+  /** The last refusal after which it was repeated. */
+  readonly refusal?: string | undefined;
+}
+
 /** Turns an error of a call into a `VarveError`. The reason of an abort stays as it is. */
-export function errorOfCall(error: unknown, subject: string): unknown {
+export function errorOfCall(error: unknown, call: FailedCall | string): unknown {
   if (!(error instanceof RpcError)) return error;
-  const message = `${subject}: ${error.message}`;
-  return varveErrorOf(errorOfRpcStatus(error.status), message, { cause: error });
+  const { message: detail, status } = error;
+  const failed = (subject: string): VarveError =>
+    varveErrorOf(errorOfRpcStatus(status), `${subject}: ${detail}`, { cause: error });
+  if (typeof call === 'string') return withParts(failed(call), { detail });
+  const { name, broker, refusal } = call;
+  const place = typeof broker === 'number' ? `node ${broker}` : broker;
+  const silence = `${typeof broker === 'number' ? '' : 'the broker at '}${place} does not answer: ${detail}`;
+  return withParts(failed(`${name} at ${place}${refusal ? `, repeated after "${refusal}"` : ''}`), {
+    detail,
+    plain:
+      status.errorCode === undefined
+        ? (refusal ?? silence)
+        : withHowToConfirm(errorOfRpcStatus(status), detail),
+  });
 }
 
 export const closedError = (what: string): VarveError =>

@@ -24,6 +24,16 @@ export class SettingError extends Error {
   }
 }
 
+/** A value that its setting cannot take. */
+export class InvalidValueError extends SettingError {
+  readonly remedy: string;
+
+  constructor(key: string, shown: string, remedy: string) {
+    super(key, `${shown} is not valid, ${remedy}`);
+    this.remedy = remedy;
+  }
+}
+
 /** One setting, declared by the folder that uses it. */
 export interface Setting<T> {
   /** Kafka's name if Kafka has the setting: lower-case words separated by dots. */
@@ -218,7 +228,7 @@ function declare<T>(declared: Declared<T>, reading: Reading<T>): Setting<T> {
       const shown = isSecret
         ? 'what was given'
         : JSON.stringify(text.length > 100 ? `${text.slice(0, 100)}…` : text);
-      throw new SettingError(key, `${shown} is not valid, give ${expected}`);
+      throw new InvalidValueError(key, shown, `give ${expected}`);
     }
     return value;
   };

@@ -195,8 +195,7 @@ function refusalOf(error: unknown, gone: AbortSignal): Refusal {
   if (error instanceof ApiError)
     return new Refusal(error.error.retriable ? 503 : 401, error.message);
   if (!VarveError.is(error)) throw error;
-  // Which call has met the denial, and at which broker, says nothing to the visitor.
-  if (isDenial(error)) return new Refusal(403, error.message.replace(/^\w+ at (node )?\S+: /, ''));
+  if (isDenial(error)) return new Refusal(403, errorText(error));
   const isMissing = ['UNKNOWN_TOPIC_OR_PARTITION', 'GROUP_ID_NOT_FOUND', 'UNKNOWN_QUEUE'].includes(
     error.code,
   );

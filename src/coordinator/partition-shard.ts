@@ -1,6 +1,7 @@
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import { type Offset, partitionName } from '../model/ids.ts';
+import { type Advice, adviceText } from '../model/problems.ts';
 import { CoordinatorRuntime, type CoordinatorSettings, type Shard } from './coordinator-runtime.ts';
 import {
   type KeyedBytes,
@@ -66,7 +67,7 @@ export class PartitionShard<State, Rec> {
   #runtime: CoordinatorRuntime<State, Rec, KeyedBytes> | null = null;
   #endedBy: ProtocolError | null = null;
   /** Set if the log has a record that cannot be replayed. */
-  #unreadable: { readonly logStartOffset: Offset; readonly detail: string } | null = null;
+  #unreadable: { readonly logStartOffset: Offset; readonly why: Advice<string> } | null = null;
   #timeoutCheck: Timer | undefined;
   /** The log end offset at the last timeout check. */
   #checkedEnd = 0;
@@ -101,16 +102,16 @@ export class PartitionShard<State, Rec> {
   }
 
   /** Set while the shard is out of service. */
-  get whyStopped(): string | undefined {
+  get whyStopped(): Advice<string> | undefined {
     return this.whyUnreadable ?? this.whyWaiting;
   }
 
-  get whyWaiting(): string | undefined {
+  get whyWaiting(): Advice<string> | undefined {
     return this.#unreadable === null ? this.#deps.memory.whyWaiting : undefined;
   }
 
-  get whyUnreadable(): string | undefined {
-    return this.#unreadable?.detail;
+  get whyUnreadable(): Advice<string> | undefined {
+    return this.#unreadable?.why;
   }
 
   /**
@@ -237,10 +238,13 @@ export class PartitionShard<State, Rec> {
         const record = this.#shard.decode(bytes);
         if (record !== undefined) replay(record, bytes, offset);
       } catch (cause) {
-        const detail = `the coordinator of ${partitionName(topicPartition)} is out of service: it cannot replay the record at offset ${offset} (${cause}); to go on without that record and all before it, delete the records of this partition before offset ${offset + 1} (kafka-delete-records, or deleteRecords of the admin client)`;
-        this.#unreadable = { logStartOffset, detail };
+        const why = {
+          cause: `the coordinator of ${partitionName(topicPartition)} is out of service: it cannot replay the record at offset ${offset} (${cause})`,
+          nextStep: `to go on without that record and all before it, delete the records of this partition before offset ${offset + 1} (kafka-delete-records, or deleteRecords of the admin client)`,
+        };
+        this.#unreadable = { logStartOffset, why };
         this.#deps.memory.release();
-        const error = new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, detail, { cause });
+        const error = new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, adviceText(why), { cause });
         this.#deps.onFailed(error);
         throw error;
       }

@@ -2,6 +2,7 @@ import { nextTurn, withTimeout } from '../env/abortable.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { NodeId, TopicPartition } from '../model/ids.ts';
+import { type Advice, adviceText } from '../model/problems.ts';
 import type { StateAccount } from '../model/state-account.ts';
 import type { StateBudget } from '../model/state-budget.ts';
 import type { Background } from '../telemetry/background.ts';
@@ -146,7 +147,7 @@ export class ShardHost<State, Rec, Service extends ShardService> {
   }
 
   /** Why the shard of a partition has failed; undefined if it has not, or is of another kind. */
-  whyStopped({ topic, partition }: TopicPartition): string | undefined {
+  whyStopped({ topic, partition }: TopicPartition): Advice<string> | undefined {
     if (topic !== this.#kind.topic.name) return undefined;
     return this.#hosted.get(partition)?.shard.whyStopped;
   }
@@ -210,7 +211,7 @@ export class ShardHost<State, Rec, Service extends ShardService> {
   async #whenLoaded({ shard, loading }: Hosted<State, Rec, Service>): Promise<Service> {
     const { whyWaiting } = shard;
     if (whyWaiting !== undefined)
-      throw new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS, whyWaiting);
+      throw new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS, adviceText(whyWaiting));
     const service = await withTimeout(
       LOAD_MAX_WAIT_MS,
       this.#deps.timers,

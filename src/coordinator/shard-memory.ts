@@ -1,6 +1,7 @@
 import { delay } from '../env/abortable.ts';
 import type { Timers } from '../env/ports.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
+import type { Advice } from '../model/problems.ts';
 import { sizeText } from '../model/quantities.ts';
 import { StateAccount } from '../model/state-account.ts';
 import type { StateBudget } from '../model/state-budget.ts';
@@ -35,9 +36,12 @@ export class ShardMemory extends StateAccount {
   }
 
   /** Set while the shard waits for memory. It ends with its advice. */
-  get whyWaiting(): string | undefined {
+  get whyWaiting(): Advice<string> | undefined {
     if (this.#lack === undefined) return undefined;
-    return `the coordinator of ${partitionName(this.#partition)} is out of service: its ${this.kind} need up to about ${sizeText(this.#lack.estimatedBytes)} of memory, which its node lacks; give the node more memory, move the partition, or delete unused topics, queues or groups. As the last resort, give all these ${this.kind} up by deleting the records of this partition`;
+    return {
+      cause: `the coordinator of ${partitionName(this.#partition)} is out of service: its ${this.kind} need up to about ${sizeText(this.#lack.estimatedBytes)} of memory, which its node lacks`,
+      nextStep: `give the node more memory, move the partition, or delete unused topics, queues or groups. As the last resort, give all these ${this.kind} up by deleting the records of this partition`,
+    };
   }
 
   set(weight: ShardWeight): void {

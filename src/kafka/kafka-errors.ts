@@ -1,5 +1,6 @@
-import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
-import type { Refusal } from '../model/refusal.ts';
+import { withHowToConfirm } from '../model/confirmation.ts';
+import { ApiError, Errors, type Facts, type ProtocolError } from '../model/errors.ts';
+import { type Refusal, refusalOf } from '../model/refusal.ts';
 import { fromErrorMessage } from '../rpc/error-message.ts';
 import type { ItemResult } from '../rpc/generated/varve/v1/access.ts';
 import { inKafkaWords } from './kafka-wording.ts';
@@ -20,21 +21,27 @@ export function codeOf(error: ProtocolError): number {
 }
 
 /** The message beside the error code; null if there is no error. */
-export const textOf = (error: ProtocolError, detail: string = error.message): string | null =>
-  error === Errors.NONE ? null : inKafkaWords(error, detail.slice(0, MAX_TEXT)).slice(0, MAX_TEXT);
+export const textOf = (
+  error: ProtocolError,
+  detail: string = error.message,
+  facts?: Facts,
+): string | null =>
+  error === Errors.NONE
+    ? null
+    : withHowToConfirm(error, inKafkaWords(detail, facts)).slice(0, MAX_TEXT);
 
 /** The error fields for one item of a request; undefined means success. */
 export const errorFields = (
   refusal: Refusal | undefined,
 ): { readonly errorCode: number; readonly errorMessage: string | null } => ({
   errorCode: codeOf(refusal?.error ?? Errors.NONE),
-  errorMessage: refusal === undefined ? null : textOf(refusal.error, refusal.detail),
+  errorMessage: refusal === undefined ? null : textOf(refusal.error, refusal.detail, refusal.facts),
 });
 
 /** The error to report to the client. Errors that no client should see are thrown again. */
 export function outcomeOf(error: unknown): Refusal {
   if (!(error instanceof ApiError)) throw error;
-  return { error: error.error, detail: error.message };
+  return refusalOf(error);
 }
 
 /** The result of a use case that returns no promise, or why it has refused. */

@@ -1,12 +1,15 @@
-import { UNCONFIRMED } from './errors.ts';
+import { partsOf } from './error-parts.ts';
+import { type ProtocolError, UNCONFIRMED } from './errors.ts';
 import { partitionName, type TopicPartition } from './ids.ts';
 import { nameList } from './name-list.ts';
 import { errorOf, type Refusal } from './refusal.ts';
 
-const HOW = '. To do it anyway, pass `force: true` (--yes)';
-
 /** Refuses a change that would lose something as a side effect, until its caller confirms it. */
-export const unconfirmed = (loss: string): Refusal => ({ error: UNCONFIRMED, detail: loss + HOW });
+export const unconfirmed = (loss: string): Refusal => ({ error: UNCONFIRMED, detail: loss });
+
+/** The refusal itself names only the loss, as a command or the console asks in its own way. */
+export const withHowToConfirm = ({ reason }: ProtocolError, text: string): string =>
+  reason === UNCONFIRMED.reason ? `${text}. To do it anyway, pass \`force: true\` (--yes)` : text;
 
 export const lossOfHeldReplicas = (partitions: readonly TopicPartition[], nodeId: number): string =>
   `this gives up the held replica of ${nameList(partitions.map(partitionName))} on node ${nodeId}, which may have the only copy of acknowledged records, and no cancel takes that back. If you need them, copy its files first`;
@@ -45,5 +48,5 @@ export function alsoLosing(loss: string, other: Refusal | undefined): Refusal {
 export function lossIn(error: unknown): string | undefined {
   const { reason, message } = Object(error);
   if (reason !== UNCONFIRMED.reason) return undefined;
-  return `${message}`.replace(HOW, '').replace(/^(topic|\w+ at) \S+: /, '');
+  return partsOf(error)?.detail ?? `${message}`;
 }

@@ -177,6 +177,9 @@ export const UNFINISHED_JOBS: ProtocolError = {
   reason: 'unfinished-jobs',
 };
 
+/** A rehearsed call that has met no obstacle. */
+export const REHEARSAL_ENDED: ProtocolError = { ...Errors.POLICY_VIOLATION, reason: 'rehearsed' };
+
 export const withReason = (error: ProtocolError, reason: string | undefined): ProtocolError =>
   reason === undefined ? error : { ...error, reason };
 
@@ -190,6 +193,13 @@ const byCode: ReadonlyMap<number, ProtocolError> = new Map(
 export const errorByCode = (code: number): ProtocolError =>
   byCode.get(code) ?? Errors.UNKNOWN_SERVER_ERROR;
 
+/** The values of a common refusal, from which the Kafka listener makes Kafka's own sentence. */
+export interface Facts {
+  /** A newer node may send a kind that this one does not know. */
+  readonly kind: string;
+  readonly values: readonly string[];
+}
+
 /**
  * A protocol error as an exception, for code that throws (administration, clients). The hot path
  * returns a `ProtocolError` instead: a throw with its stack costs a thousand times as much.
@@ -197,10 +207,16 @@ export const errorByCode = (code: number): ProtocolError =>
 export class ApiError extends Error {
   override readonly name = 'ApiError';
   readonly error: ProtocolError;
+  declare readonly facts?: Facts;
 
   /** @param detail what exactly was wrong, with the offending value and what would be right */
-  constructor(error: ProtocolError, detail?: string, options?: ErrorOptions) {
+  constructor(
+    error: ProtocolError,
+    detail?: string,
+    options?: ErrorOptions & { readonly facts?: Facts | undefined },
+  ) {
     super(detail ?? error.message, options);
     this.error = error;
+    if (options?.facts) this.facts = options.facts;
   }
 }

@@ -1,6 +1,7 @@
 import { liveTopic, type MetadataImage, topicByName, topicState } from '../metadata/image.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, type NodeId, type TopicId } from '../model/ids.ts';
+import { type Advice, adviceText } from '../model/problems.ts';
 import type { Refusal } from '../model/refusal.ts';
 import type { Partition } from './partition.ts';
 
@@ -74,7 +75,7 @@ export interface LookupState {
   readonly outOfService: ProtocolError | null;
   partition(topic: string, index: number): Partition | undefined;
   /** Why a topic is out of service on this broker; undefined if it is not. */
-  whyUnusable(topic: string): string | undefined;
+  whyUnusable(topic: string): Advice<string> | undefined;
   /** The follower to which the leader redirects a reader; undefined if the reader stays here. */
   nearbyReplica(partition: Partition, reader: NearbyClaim): NodeId | undefined;
 }
@@ -83,7 +84,8 @@ export function findPartition(state: LookupState, claim: PartitionClaim): FoundP
   const isLetIn =
     claim.mayBeClosed && topicState(topicByName(state.image, claim.topic)) === 'restoring';
   const unusable = isLetIn ? undefined : state.whyUnusable(claim.topic);
-  if (unusable !== undefined) return { refusal: refusal(Errors.KAFKA_STORAGE_ERROR, unusable) };
+  if (unusable !== undefined)
+    return { refusal: refusal(Errors.KAFKA_STORAGE_ERROR, adviceText(unusable)) };
   const partition = state.partition(claim.topic, claim.partition);
   if (partition?.isDeleted && !claim.mayBeDeleted) return { refusal: notLed(state, claim) };
   const { nearby } = claim;

@@ -34,7 +34,9 @@ export function fromErrorMessage(message: ErrorMessage): ApiError {
           grpc: 'INTERNAL',
           message: message.message,
         };
-  return new ApiError(withReason(error, message.reason), message.message || error.message);
+  return new ApiError(withReason(error, message.reason), message.message || error.message, {
+    facts: message.facts,
+  });
 }
 
 /** Peers limit the size of all trailers, often to 8 KiB, and a character can take nine bytes. */

@@ -13,6 +13,7 @@ import {
 } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicId, TopicPartition } from '../../model/ids.ts';
+import type { Advice } from '../../model/problems.ts';
 import type { StateBudget } from '../../model/state-budget.ts';
 import { Allowances, type QueueFacts } from '../../queue/allowances.ts';
 import { freeForStoredJobs, StateKind } from '../../queue/queue-memory.ts';
@@ -94,7 +95,7 @@ export class QueueCoordinator {
     this.#host.stop();
   }
 
-  whyStopped(partition: TopicPartition): string | undefined {
+  whyStopped(partition: TopicPartition): Advice<string> | undefined {
     return this.#host.whyStopped(partition);
   }
 

@@ -6,6 +6,7 @@ import type { TimeSlices } from '../../env/time-slices.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { REUSED_ID, sequenceOf } from '../../model/fingerprints.ts';
 import { type Offset, partitionName, producerId, type TopicId } from '../../model/ids.ts';
+import { type Advice, adviceText } from '../../model/problems.ts';
 import { refuse } from '../../model/refusal.ts';
 import type { StateBudget } from '../../model/state-budget.ts';
 import type { Partition } from '../../replication/partition.ts';
@@ -158,7 +159,7 @@ export class ScheduleShard {
   }
 
   /** Set while the shard waits for memory. */
-  get whyStopped(): string | undefined {
+  get whyStopped(): Advice<string> | undefined {
     return this.isEnded ? undefined : this.#memory.whyWaiting;
   }
 
@@ -230,7 +231,11 @@ export class ScheduleShard {
   #filledWindow(): Window {
     if (this.#window !== null) return this.#window;
     const detail = `the new leader of ${this.#name} still reads what waits there`;
-    throw new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS, this.whyStopped ?? detail);
+    const { whyStopped } = this;
+    throw new ApiError(
+      Errors.COORDINATOR_LOAD_IN_PROGRESS,
+      whyStopped ? adviceText(whyStopped) : detail,
+    );
   }
 
   #endedBy(records: readonly StoredRecord[]): string[] {
@@ -255,7 +260,7 @@ export class ScheduleShard {
   #capacityFor(topic: TargetTopic | undefined): Pick<Circumstances, 'freeCapacity' | 'full'> {
     const { whyStopped } = this;
     if (whyStopped !== undefined)
-      return { freeCapacity: 0, full: refuse('SCHEDULES_FULL', whyStopped) };
+      return { freeCapacity: 0, full: refuse('SCHEDULES_FULL', adviceText(whyStopped)) };
     const prefix = topic?.prefix ?? '';
     if (this.#memory.isFull && !this.#memory.isSmallUser(this.#deps.bytesUnder(prefix))) {
       const why = this.#memory.whyRefused(

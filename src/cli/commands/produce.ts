@@ -325,6 +325,8 @@ const refusals: ReadonlySet<string> = new Set<ErrorName>([
 ]);
 
 function failureOfLine(cause: unknown, line: number): CommandError {
-  const reason = (cause as Error).message.replace('(deliveryTimeoutMs)', '(--timeout)');
+  const { message, code } = cause as Error & { readonly code?: string };
+  const isLate = code === 'DELIVERY_TIMEOUT' || code === 'OUTCOME_UNKNOWN';
+  const reason = isLate ? `${message}; --timeout sets how long a record is tried` : message;
   return new CommandError(exitCodeOf(cause), `line ${line}: ${reason}`, { cause });
 }

@@ -39,8 +39,8 @@ function asText({ time, level, msg, err, ...fields }: LogLine, hasColors: boolea
   let text = `${time} ${label} ${printable(msg + pairs.join(''))}\n`;
   for (let error = err; error; error = error.cause) {
     // Warnings report expected failures, whose stacks would only hide the other lines.
-    const detail = (level === 'error' && error.stack) || error.message || JSON.stringify(error);
-    for (const line of detail.split('\n')) text += `    ${printable(line)}\n`;
+    const lines = (level === 'error' && error.stack) || error.message || JSON.stringify(error);
+    for (const line of lines.split('\n')) text += `    ${printable(line)}\n`;
   }
   return text;
 }

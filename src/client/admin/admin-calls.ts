@@ -1,6 +1,5 @@
 import type { ErrorName } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
-import { fromErrorMessage } from '../../rpc/error-message.ts';
 import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type { Method } from '../../rpc/method.ts';
 import type { OffsetQuery, PartitionOffset } from '../api/admin-records.ts';
@@ -9,7 +8,7 @@ import type { CallOptions, Outcome } from '../api/calls.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
-import { argumentError, errorOfMessage, varveErrorOf } from '../errors.ts';
+import { argumentError, errorOfMessage } from '../errors.ts';
 import { onlyKnown, onlyKnownIfAny } from '../options.ts';
 import { Retry } from '../retry.ts';
 import type { ClientLogger } from '../warnings.ts';
@@ -136,20 +135,20 @@ export const moving: ReadonlySet<string> = new Set<ErrorName>([
 export function outcome<T extends { readonly error?: ErrorMessage | undefined }>(
   item: T,
   subject: string,
+  ...names: string[]
 ): Outcome<Omit<T, 'error'>> {
   const { error } = item;
-  return { ...item, error: error === undefined ? undefined : errorOfMessage(error, subject) };
+  return {
+    ...item,
+    error: error === undefined ? undefined : errorOfMessage(error, subject, ...names),
+  };
 }
 
 /** An error names its topic once: most of the broker's messages have it already. */
 export function topicOutcome<
   T extends { readonly name: string; readonly error?: ErrorMessage | undefined },
 >(topic: T): Outcome<Omit<T, 'error'>> {
-  const named = [`topic "${topic.name}"`, `topic name "${topic.name}"`];
-  if (topic.error === undefined || !named.some((name) => topic.error!.message.includes(name)))
-    return outcome(topic, `topic ${topic.name}`);
-  const { error, message } = fromErrorMessage(topic.error);
-  return { ...topic, error: varveErrorOf(error, message) };
+  return outcome(topic, `topic ${topic.name}`, `"${topic.name}"`);
 }
 
 export const asText = (

@@ -1,3 +1,4 @@
+import { partsOf, withParts } from '../../model/error-parts.ts';
 import type { Admin } from '../api/admin.ts';
 import type { Outcome } from '../api/calls.ts';
 import { type KnownErrorCode, VarveError } from '../errors.ts';
@@ -51,7 +52,8 @@ function unlessFailed<T>(
     outcomes.length === 1 ? '' : ` (${errors.length} of ${outcomes.length} items have failed)`;
   const retriable = errors.every((error) => error.retriable);
   const { code, message, reason } = first;
-  throw new VarveError(code, `${message}${share}`, { retriable, reason, outcomes });
+  const error = new VarveError(code, `${message}${share}`, { retriable, reason, outcomes });
+  throw withParts(error, { detail: `${partsOf(first)?.detail ?? message}${share}` });
 }
 
 /** The outcome of each item of such a call, also if some have failed. */

@@ -163,9 +163,9 @@ export class BrokerChannels {
           tried.clear();
           this.health.forgetFailures();
         } else retry.pauseMs = 0;
-        const subject = `${nameOf(method)} at ${address}`;
+        const failed = { name: nameOf(method), broker: address };
         if (!isRetriable(error) || errorOfRpcStatus(error.status).name === options.final)
-          throw errorOfCall(error, subject);
+          throw errorOfCall(error, failed);
         if (!error.status.neverSent) options.onUnsure?.();
         const { errorCode, otherClusterId } = error.status;
         if (errorCode !== undefined || otherClusterId !== undefined) refusal = error;
@@ -175,9 +175,9 @@ export class BrokerChannels {
           if (nowMs >= followsAtMs) this.#routes.clusterId = otherClusterId;
         }
         // The last attempt may have had too little time to learn the reason.
-        const reason = refusal && refusal !== error ? `, repeated after "${refusal.message}"` : '';
+        const earlier = refusal === error ? undefined : refusal?.message;
         if (retry.isLast || retry.leftMs < MIN_ATTEMPT_MS)
-          throw errorOfCall(error, subject + reason);
+          throw errorOfCall(error, { ...failed, refusal: earlier });
       }
     }
   }
@@ -196,7 +196,7 @@ export class BrokerChannels {
     } catch (error) {
       options.signal?.throwIfAborted();
       if (this.#closed) throw closedError('client');
-      throw errorOfCall(error, `${nameOf(method)} at node ${nodeId}`);
+      throw errorOfCall(error, { name: nameOf(method), broker: nodeId });
     }
   }
 
@@ -249,7 +249,7 @@ export class BrokerChannels {
       } catch (error) {
         errors[at] = error;
         if (!isRetriable(error)) {
-          result.reject(errorOfCall(error, `${nameOf(method)} at ${bootstrap[at]}`));
+          result.reject(errorOfCall(error, { name: nameOf(method), broker: bootstrap[at]! }));
         } else if (Object.keys(errors).length === bootstrap.length) {
           result.reject(unreachable(bootstrap, errors));
         } else if (!signal.aborted) next();

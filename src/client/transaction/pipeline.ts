@@ -245,7 +245,7 @@ function forEveryStart(error: unknown, id: string): unknown {
   const advice = `--transactional-id '${prefix.replaceAll("'", "'\\''")}'`;
   return new VarveError(
     error.code,
-    error.message.replace(/--transactional-id .*$/, () => advice),
+    `${error.message}; as each start of the pipeline draws another id, end that command with ${advice} instead`,
     { cause: error },
   );
 }

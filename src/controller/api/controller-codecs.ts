@@ -13,7 +13,7 @@ import {
   type TopicId,
   topicId,
 } from '../../model/ids.ts';
-import type { Refusal } from '../../model/refusal.ts';
+import { type Refusal, refusalOf } from '../../model/refusal.ts';
 import type { HandOver } from '../../replication/tail-checks.ts';
 import { fromErrorMessage, toErrorMessage } from '../../rpc/error-message.ts';
 import type * as messages from '../../rpc/generated/varve/internal/v1/controller.ts';
@@ -330,14 +330,16 @@ const keyed = (texts: readonly messages.ConfigText[]): ConfigTexts =>
   Object.fromEntries(texts.map(({ key, value }) => [key, value ?? '']));
 
 export const toError = (error: Refusal | undefined): ErrorMessage | undefined =>
-  error === undefined ? undefined : toErrorMessage(error.error, error.detail);
+  error && {
+    ...toErrorMessage(error.error, error.detail),
+    ...(error.facts && { facts: error.facts }),
+  };
 
 export function errorOf({ error }: { readonly error?: ErrorMessage | undefined }): {
   readonly error?: Refusal;
 } {
   if (error === undefined) return {};
-  const refused = fromErrorMessage(error);
-  return { error: { error: refused.error, detail: refused.message } };
+  return { error: refusalOf(fromErrorMessage(error)) };
 }
 
 const topicIdIn = ({

@@ -1,4 +1,4 @@
-import { readSetting, type Setting, SettingError, setting } from '../../config/setting.ts';
+import { InvalidValueError, readSetting, type Setting, setting } from '../../config/setting.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 
@@ -26,8 +26,8 @@ const start: Setting<string> = {
   }),
   parse(text) {
     if (startAgeMs(text) !== undefined) return text;
-    const problem = `${JSON.stringify(text.slice(0, 100))} is not valid, expected earliest, latest, or a duration such as by_duration:PT1H`;
-    throw new SettingError(start.key, problem);
+    const remedy = 'expected earliest, latest, or a duration such as by_duration:PT1H';
+    throw new InvalidValueError(start.key, JSON.stringify(text.slice(0, 100)), remedy);
   },
 };
 

@@ -1,6 +1,6 @@
 import { isActive, type MetadataImage } from '../../metadata/image.ts';
 import type { NodeId } from '../../model/ids.ts';
-import { type Refusal, refuse } from '../../model/refusal.ts';
+import { type Refusal, refuse, withFacts } from '../../model/refusal.ts';
 import { checkReplicationFactor } from './replication-factor.ts';
 
 /** How many replicas an error message shows. A client may send any number. */
@@ -56,7 +56,12 @@ export function checkReplicas(
     if (replicas.length === 0)
       return invalid('a partition is assigned no replica, give one or more');
     const unknown = replicas.find((id) => !image.brokers.has(id as NodeId));
-    if (unknown !== undefined) return invalid(`${shown}: there is no broker ${unknown}`);
+    if (unknown !== undefined)
+      return withFacts(
+        invalid(`${shown}: there is no broker ${unknown}`),
+        'unknown-broker',
+        `${unknown}`,
+      );
     if (new Set(replicas).size < replicas.length) {
       return invalid(`${shown}: a broker can hold one replica of a partition`);
     }

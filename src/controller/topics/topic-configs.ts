@@ -1,6 +1,6 @@
 import { type AnySettingGroup, hintFor } from '../../config/parse-settings.ts';
-import { type Setting, SettingError } from '../../config/setting.ts';
-import { type Refusal, refuse } from '../../model/refusal.ts';
+import { InvalidValueError, type Setting, SettingError } from '../../config/setting.ts';
+import { type Refusal, refuse, withFacts } from '../../model/refusal.ts';
 
 /** As in Kafka. */
 const MAX_VALUE_LENGTH = 32_767;
@@ -19,7 +19,7 @@ export class TopicConfigRules {
   checkKey(key: string): Refusal | null {
     if (this.#settings.has(key)) return null;
     const hint = hintFor(key, [...this.#settings.keys()]);
-    return refuse('INVALID_CONFIG', `${shownKey(key)}: a topic has no such setting${hint}`);
+    return unknownSetting('topic', key, hint);
   }
 
   /**
@@ -49,7 +49,10 @@ export class TopicConfigRules {
       return declared.format(declared.parse(text));
     } catch (error) {
       if (!(error instanceof SettingError)) throw error;
-      return refuse('INVALID_CONFIG', error.message);
+      const refusal = refuse('INVALID_CONFIG', error.message);
+      return error instanceof InvalidValueError
+        ? withFacts(refusal, 'invalid-setting', key, shortened(text), error.remedy)
+        : refusal;
     }
   }
 
@@ -69,6 +72,16 @@ export class TopicConfigRules {
   }
 }
 
-/** The key for an error message. A client may send any key, of any length. */
-export const shownKey = (key: string): string =>
-  JSON.stringify(key.length > 100 ? `${key.slice(0, 100)}…` : key);
+/** For an error message. A client may send any key or value, of any length. */
+export const shortened = (text: string): string =>
+  (text.length > 100 ? `${text.slice(0, 100)}…` : text).toWellFormed();
+
+export const shownKey = (key: string): string => JSON.stringify(shortened(key));
+
+export function unknownSetting(owner: 'topic' | 'group', key: string, hint: string): Refusal {
+  const refusal = refuse(
+    'INVALID_CONFIG',
+    `${shownKey(key)}: a ${owner} has no such setting${hint}`,
+  );
+  return withFacts(refusal, 'unknown-setting', owner, shortened(key), hint);
+}

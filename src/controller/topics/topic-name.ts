@@ -1,5 +1,5 @@
 import { MAX_TOPIC_NAME_LENGTH } from '../../model/ids.ts';
-import { type Refusal, refuse } from '../../model/refusal.ts';
+import { type Refusal, refuse, withFacts } from '../../model/refusal.ts';
 
 /** Checks a topic name with Kafka's rules (`Topic.validate`). Null if it is valid. */
 export function checkTopicName(name: string): Refusal | null {
@@ -18,4 +18,5 @@ export function checkTopicName(name: string): Refusal | null {
   return null;
 }
 
-const invalid = (detail: string): Refusal => refuse('INVALID_TOPIC_EXCEPTION', detail);
+const invalid = (detail: string): Refusal =>
+  withFacts(refuse('INVALID_TOPIC_EXCEPTION', detail), 'invalid-topic-name');

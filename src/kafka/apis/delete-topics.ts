@@ -1,7 +1,7 @@
 import type { UseCases } from '../../broker/broker-api.ts';
 import type { DeletedTopic, TopicChoice } from '../../controller/topics/change-topics.ts';
 import { Errors } from '../../model/errors.ts';
-import { type Refusal, refuse } from '../../model/refusal.ts';
+import { type Refusal, unknownTopic } from '../../model/refusal.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, int16, int32, type MessageOf, string, uuid } from '../fields.ts';
 import { errorFields } from '../kafka-errors.ts';
@@ -74,11 +74,7 @@ export const deleteTopics: Api = api(
         // For an unknown id the response repeats the id, with a null name.
         name: name === '' && version >= IDS_SINCE ? null : name,
         topicId: topicId === undefined ? NO_UUID : idBytes(topicId),
-        ...errorFields(
-          isMissing(name, error, broker)
-            ? refuse('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic "${name}"`)
-            : error,
-        ),
+        ...errorFields(isMissing(name, error, broker) ? unknownTopic(`${name}`) : error),
       })),
     };
   },

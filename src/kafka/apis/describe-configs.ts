@@ -72,11 +72,11 @@ export const describeConfigs: Api = api(
       const entries = orRefusal(() => entriesOf(resource, context));
       const about = { resourceType, resourceName };
       if ('error' in entries) {
-        const { error, detail } = entries;
+        const { error, detail, facts } = entries;
         return {
           ...about,
           errorCode: codeOf(error),
-          errorMessage: textOf(error, detail),
+          errorMessage: textOf(error, detail, facts),
           configs: [],
         };
       }

@@ -57,7 +57,11 @@ test('a refusal counts for more than the time-out of its last repeat, also withi
     code: RpcCode.DEADLINE_EXCEEDED,
     message: 'no answer within 0.02 s',
   });
-  const cause = errorOfCall(late, 'FindCoordinator at a:1, repeated after ""g$&" has no leader"');
+  const cause = errorOfCall(late, {
+    name: 'FindCoordinator',
+    broker: 'a:1',
+    refusal: '"g$&" has no leader',
+  });
   const error = new Error(`line 1: ${cause.message}; try again`, { cause });
   expect(errorText(error)).toBe('line 1: "g$&" has no leader; try again');
 });

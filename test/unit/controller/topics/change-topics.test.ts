@@ -17,7 +17,10 @@ test('a deleted topic is gone, its id is remembered, and its name is free', asyn
     { name: 'orders', topicId: old!.topicId },
     {
       name: 'nothing',
-      error: { error: Errors.UNKNOWN_TOPIC_OR_PARTITION, detail: 'there is no topic "nothing"' },
+      error: expect.objectContaining({
+        error: Errors.UNKNOWN_TOPIC_OR_PARTITION,
+        detail: 'there is no topic "nothing"',
+      }),
     },
     { name: 'twice', error: expect.objectContaining({ error: Errors.INVALID_REQUEST }) },
     { name: 'twice', error: expect.objectContaining({ error: Errors.INVALID_REQUEST }) },

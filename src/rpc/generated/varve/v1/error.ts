@@ -9,4 +9,10 @@ export interface Error {
   readonly retriable: boolean;
   readonly message: string;
   readonly reason?: string | undefined;
+  readonly facts?: RefusalFacts | undefined;
+}
+
+export interface RefusalFacts {
+  readonly kind: string;
+  readonly values: readonly string[];
 }

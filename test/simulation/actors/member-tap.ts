@@ -1,11 +1,6 @@
 import { groupMethods } from '../../../src/rpc/api/services.ts';
 import type { JoinRequest, JoinResponse } from '../../../src/rpc/generated/varve/v1/group.ts';
-import type {
-  Channel,
-  MessageStream,
-  StreamEvents,
-  Transport,
-} from '../../../src/rpc/transport.ts';
+import type { MessageStream, StreamEvents, Transport } from '../../../src/rpc/transport.ts';
 import type { Ownership } from '../group-history.ts';
 import type { Scene } from './scene.ts';
 
@@ -21,16 +16,22 @@ export const tappedTransport = (scene: Scene): Transport => ({
     const channel = scene.transport.connect(address, options);
     return {
       unary: (...given) => channel.unary(...given),
-      stream: (path, events) =>
-        path === join.path ? tappedStream(scene, channel, events) : channel.stream(path, events),
+      stream: (path, events, routing) =>
+        path === join.path
+          ? tappedStream(scene, (tapped) => channel.stream(path, tapped, routing), events)
+          : channel.stream(path, events, routing),
       close: () => channel.close(),
     };
   },
 });
 
-function tappedStream(scene: Scene, channel: Channel, events: StreamEvents): MessageStream {
+function tappedStream(
+  scene: Scene,
+  open: (events: StreamEvents) => MessageStream,
+  events: StreamEvents,
+): MessageStream {
   const tap = new MemberTap(scene);
-  const stream = channel.stream(join.path, {
+  const stream = open({
     ...events,
     onMessage(bytes) {
       tap.received(join.response.decode(bytes));

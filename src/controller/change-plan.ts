@@ -16,6 +16,7 @@ import type { NodeId, TopicId } from '../model/ids.ts';
 import { type Refusal, refuse } from '../model/refusal.ts';
 import type { ControllerConfig } from './controller-config.ts';
 import { MemoryAdmission } from './memory-admission.ts';
+import { MemoryLoad } from './memory-load.ts';
 import { ReplicaTotals } from './partitions/replica-totals.ts';
 import type { TopicConfigRules } from './topics/topic-configs.ts';
 import { tryRecords } from './trial.ts';
@@ -55,7 +56,7 @@ export class ChangePlan {
   readonly observed: Observed;
   /** The controller's time; missing in a draft. */
   readonly wallMs: number | undefined;
-  readonly #totals = new ReplicaTotals();
+  readonly #totals: ReplicaTotals;
   readonly #records: MetadataRecord[] = [];
   readonly #memory: MemoryAdmission | undefined;
   #image: MetadataImage;
@@ -67,10 +68,13 @@ export class ChangePlan {
     stateHeapBytes?: number,
     observed: Observed = NOTHING_OBSERVED,
     wallMs?: number,
+    { totals, load }: Tallies = newTallies(),
   ) {
+    this.#totals = totals;
     this.wallMs = wallMs;
     this.observed = observed;
-    this.#memory = stateHeapBytes === undefined ? undefined : new MemoryAdmission(stateHeapBytes);
+    this.#memory =
+      stateHeapBytes === undefined ? undefined : new MemoryAdmission(stateHeapBytes, load);
     this.#image = image;
     this.position = position;
   }
@@ -168,3 +172,11 @@ export function newPartitions(
     };
   });
 }
+
+/** Sums over the metadata. Plans that share them need not count all topics and queues again. */
+export interface Tallies {
+  readonly totals: ReplicaTotals;
+  readonly load: MemoryLoad;
+}
+
+export const newTallies = (): Tallies => ({ totals: new ReplicaTotals(), load: new MemoryLoad() });

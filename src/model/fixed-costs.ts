@@ -2,6 +2,8 @@
 export const FIXED_BYTES = {
   /** Without records, with its part in replication. */
   replica: 7_000,
+  /** What a new one must find room for: its first records, and their recovery after a kill. */
+  admittedReplica: 13_000,
   /** On every broker, with its metrics and the metadata of its two topics. */
   queue: 32_000,
   /** One partition of a queue at its leader, also while it rests. */
@@ -39,7 +41,9 @@ export const queuesFit = (queueBytes: number, limitBytes: number): boolean =>
 
 /** How many replicas a node may be given beside its queues. */
 export const mostReplicas = (queueBytes: number, limitBytes: number): number =>
-  Math.floor((Math.max(MIN_BYTES, ADMITTED_SHARE * limitBytes) - queueBytes) / FIXED_BYTES.replica);
+  Math.floor(
+    (Math.max(MIN_BYTES, ADMITTED_SHARE * limitBytes) - queueBytes) / FIXED_BYTES.admittedReplica,
+  );
 
 export const mostOpenedReplicas = (limitBytes: number): number =>
   Math.floor((OPENING_SHARE * Math.max(MIN_BYTES, limitBytes)) / FIXED_BYTES.replica);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import { clientWorld } from '../../support/client-world.ts';
 
-/** Each node has memory for 599 replicas. */
+/** Each node has memory for 322 replicas. */
 async function smallNodes(nodes = 1, heap = '4MiB') {
   const world = await clientWorld({ nodes, settings: { 'state.heap.bytes': heap } });
   const admin = world.client.admin();
@@ -12,19 +12,19 @@ async function smallNodes(nodes = 1, heap = '4MiB') {
 
 test('topics and partitions that would not fit are refused, until others are purged', async () => {
   const { run, failure, admin, create } = await smallNodes();
-  await run(create('a', 500));
-  expect((await failure(create('b', 100))).message).toMatch(/600 replicas .* memory for 599/);
+  await run(create('a', 223));
+  expect((await failure(create('b', 100))).message).toMatch(/323 replicas .* memory for 322/);
   await run(create('b', 99));
   const [grown] = await run(outcomesOf(admin.createPartitions([{ name: 'b', totalCount: 100 }])));
   expect(grown.error.code).toBe('POLICY_VIOLATION');
   await run(admin.resetGroupOffsets('g', [{ topic: 'b', to: 'earliest' }]));
   await run(admin.deleteTopics(['a'], { purge: true }));
-  await run(create('c', 400));
+  await run(create('c', 150));
 });
 
 test('the topics of one request count together', async () => {
   const { run, admin } = await smallNodes();
-  const topics = ['a', 'b', 'c'].map((name) => ({ name, partitionCount: name < 'c' ? 300 : 9 }));
+  const topics = ['a', 'b', 'c'].map((name) => ({ name, partitionCount: name < 'c' ? 200 : 9 }));
   const created = await run(outcomesOf(admin.createTopics(topics)));
   expect(created.map(({ error }) => error?.code)).toEqual([
     undefined,
@@ -35,19 +35,19 @@ test('the topics of one request count together', async () => {
 
 test('queues get no more partitions than fit, by whichever call', async () => {
   const { run, failure, admin, create } = await smallNodes();
-  await run(Promise.all([create('a', 1), create('wide', 50)]));
-  for (let n = 0; n < 68; n++) await run(admin.createQueue(`q${n}`, { topics: ['a'] }));
-  const [grown] = await run(outcomesOf(admin.createPartitions([{ name: 'a', totalCount: 20 }])));
+  await run(Promise.all([create('a', 26), create('wide', 5)]));
+  for (let n = 0; n < 40; n++) await run(admin.createQueue(`q${n}`, { topics: ['a'] }));
+  const [grown] = await run(outcomesOf(admin.createPartitions([{ name: 'a', totalCount: 30 }])));
   const errors = [
     grown.error,
     await failure(admin.alterQueue('q0', { addTopics: ['wide'] })),
     await failure(admin.createQueue('q0', { topics: ['a', 'wide'] })),
   ];
-  for (const { message } of errors) expect(message).toContain('too little memory for 68 queues');
+  for (const { message } of errors) expect(message).toContain('too little memory for 40 queues');
 });
 
 test('a single node with too little memory for its replicas says so', async () => {
-  const { run, failure, cluster, create } = await smallNodes(1, '8MiB');
+  const { run, failure, cluster, create } = await smallNodes(1, '12MiB');
   await run(create('a', 800));
   await cluster.killNode(1);
   const error = await failure(cluster.servers.start(1, { 'state.heap.bytes': '4MiB' }));
@@ -55,7 +55,7 @@ test('a single node with too little memory for its replicas says so', async () =
 });
 
 test('in a cluster such a node votes, and serves once a topic is purged', async () => {
-  const { run, pass, cluster, admin, create } = await smallNodes(2, '8MiB');
+  const { run, pass, cluster, admin, create } = await smallNodes(2, '12MiB');
   await run(create('a', 800));
   await cluster.killNode(2);
   let isStarted = false;

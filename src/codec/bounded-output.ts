@@ -18,12 +18,15 @@ export const LARGE_OUTPUT_BYTES: number = 16 * 1024 * 1024;
 /** A reader may allow any size. */
 const MOST_RESERVED_BYTES = 128 * 1024 * 1024;
 
-/** Told before such a buffer is made, so that a process can first free the dead ones. */
-export const largeOutputs: Set<() => void> = new Set();
+/**
+ * Told before such a buffer is made, and after any output of a megabyte, so that a process can free
+ * dead ones. One turn of the event loop may make more of them than its memory holds.
+ */
+export const largeOutputs: Set<(when: 'before' | 'after') => void> = new Set();
 
 /** The size of the buffer for a large output, which the caller makes next. */
 export function reserveLargeOutput(maxBytes: number): number {
-  for (const listener of largeOutputs) listener();
+  for (const listener of largeOutputs) listener('before');
   return Math.min(maxBytes, MOST_RESERVED_BYTES);
 }
 

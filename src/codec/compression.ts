@@ -3,6 +3,7 @@ import zlib from 'node:zlib';
 import {
   DecompressedTooLargeError,
   LARGE_OUTPUT_BYTES,
+  largeOutputs,
   reserveLargeOutput,
 } from './bounded-output.ts';
 import { decodeLz4Frame } from './lz4-frame.ts';
@@ -67,6 +68,13 @@ export function compress(type: Compression, bytes: Uint8Array): Uint8Array {
  * header claims.
  */
 export function decompress(type: number, bytes: Uint8Array, maxBytes: number): Uint8Array {
+  const content = decode(type, bytes, maxBytes);
+  if (content !== bytes && content.length >= 1024 * 1024)
+    for (const listener of largeOutputs) listener('after');
+  return content;
+}
+
+function decode(type: number, bytes: Uint8Array, maxBytes: number): Uint8Array {
   switch (type) {
     case Compression.none:
       if (bytes.length > maxBytes) throw new DecompressedTooLargeError(maxBytes);

@@ -5,7 +5,7 @@ import http2 from 'node:http2';
 import net from 'node:net';
 import { join } from 'node:path';
 import tls from 'node:tls';
-import { connect } from '../../../src/client/main.ts';
+import { type Client, connect } from '../../../src/client/main.ts';
 import { Compression } from '../../../src/codec/compression.ts';
 import { BatchBuilder } from '../../../src/records/batch-builder.ts';
 import { fetchMethod } from '../../../src/rpc/api/log-service.ts';
@@ -19,6 +19,8 @@ import { type LoneRun, secondsSince, stateOf } from './lone-node.ts';
 const MIB = 1024 ** 2;
 const PORTS = { kafka: 9094, http: 9096 };
 const PHASE_MS = 20_000;
+/** Between two steps of a client. */
+const PAUSE_MS = 3_000;
 const LARGE = randomBytes(900_000);
 const READ_PATH = '/varve.records.v1.RecordService/Read';
 
@@ -79,9 +81,7 @@ export const allRequests: LoneRun = {
       const check = async (when: string): Promise<void> => {
         await sleep(PHASE_MS);
         const startMs = performance.now();
-        // This process is busy, too, and the first contact has only a few seconds.
-        const again = () => connect({ brokers });
-        await using client = await again().catch(again).catch(again);
+        await using client = await connectToBusy(brokers);
         await client.producer().send({ topic: 'large', value: 'new' });
         const took = secondsSince(startMs);
         console.log(
@@ -101,6 +101,12 @@ export const allRequests: LoneRun = {
     }
   },
 };
+
+/** A first contact has only a few seconds, and the node shares its cores with the crowd. */
+const connectToBusy = (brokers: string[], attempts = 20): Promise<Client> =>
+  connect({ brokers }).catch((error) =>
+    attempts > 1 ? connectToBusy(brokers, attempts - 1) : Promise.reject(error),
+  );
 
 function batchOf(compression: Compression, count: number, value: Uint8Array): Uint8Array {
   const builder = new BatchBuilder({ compression });
@@ -129,7 +135,7 @@ class Crowd {
       const counts = new Map<string, number>();
       this.#outcomes.set(name, counts);
       const repeat = async (at: number): Promise<void> => {
-        for (; !this.isOver; await sleep(1_000)) {
+        for (; !this.isOver; await sleep(PAUSE_MS)) {
           const outcome = `${await step(at).catch((error) => error.code ?? error.name)}`;
           counts.set(outcome, 1 + (counts.get(outcome) ?? 0));
         }
@@ -211,7 +217,13 @@ class Crowd {
     let [count, isFull] = [0, false];
     while (!isFull) {
       const session = this.#keep(http2.connect(`http://${this.#grpc}`));
-      await once(session, 'remoteSettings');
+      // A node under load may end a handshake that takes too long. A dead one refuses the next.
+      const failure = await once(session, 'remoteSettings').then(
+        () => undefined,
+        (error) => error,
+      );
+      if (failure?.code === 'ECONNRESET') continue;
+      if (failure !== undefined) throw failure;
       for (let at = 0; at < 100; at++, count++)
         callOn(session, '/varve.v1.QueueService/Work').on('response', (headers) => {
           if (headers['grpc-status'] !== undefined) [count, isFull] = [count - 1, true];

@@ -46,14 +46,18 @@ export function guardAgainstGarbage(timers: Timers, limitBytes: number): void {
     gc({ type });
   };
   const room = (): number => limitBytes - GARBAGE_BYTES - process.memoryUsage.rss();
-  // A few of them fill the memory before the next look.
-  largeOutputs.add(() => {
-    // Buffers are freed in the background, which the second collection waits for.
-    if (room() < GARBAGE_BYTES) for (const type of ['major', 'minor'] as const) collect(type);
-  });
-  const look = (): void => {
+  const check = (): number => {
     const roomBytes = room();
     if (roomBytes < 0) collect(collectionFor(getHeapStatistics().external_memory));
+    return roomBytes;
+  };
+  largeOutputs.add((when) => {
+    if (when === 'after') check();
+    // Buffers are freed in the background, which the second collection waits for.
+    else if (room() < GARBAGE_BYTES) for (const type of ['major', 'minor'] as const) collect(type);
+  });
+  const look = (): void => {
+    const roomBytes = check();
     const waitMs = Math.min(WAIT_MS.most, Math.max(WAIT_MS.least, roomBytes / BYTES_PER_MS));
     timers.after(Math.ceil(waitMs), look).unref();
   };

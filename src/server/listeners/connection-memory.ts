@@ -42,7 +42,7 @@ export function streamAccountsOf(budget: StateBudget): (path: string) => StreamA
 function accountOf(budget: StateBudget, kind: string): StreamAccount {
   const account = new StateAccount(budget, kind, '');
   // Streams come with requests, so they must fit beside full buffers.
-  const mostBytes = Math.max(STATE_STEPS.refuseClients.minBytes, budget.heap.limitBytes / 2);
+  const mostBytes = Math.max(STATE_STEPS.refuseClients.minBytes, budget.heap.limitBytes / 3);
   let heldBytes = 0;
   const add = (bytes: number): undefined => {
     heldBytes += bytes;
@@ -52,7 +52,7 @@ function accountOf(budget: StateBudget, kind: string): StreamAccount {
     limit: 'state.heap.bytes',
     open(bytes) {
       if (heldBytes + bytes > mostBytes)
-        return `the node has no memory for another stream, as those of its kind take half of state.heap.bytes; ${REMEDY}, or give the node more memory`;
+        return `the node has no memory for another stream, as those of its kind take their share of state.heap.bytes; ${REMEDY}, or give the node more memory`;
       return account.hasReached(STATE_STEPS.refuseClients)
         ? account.whyRefused('another stream', REMEDY)
         : add(bytes);

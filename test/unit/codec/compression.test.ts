@@ -38,7 +38,7 @@ describe('compression', () => {
       expect(listener).not.toHaveBeenCalled();
       expect(Buffer.compare(decompress(type, compress(type, content), 2 ** 27), content)).toBe(0);
     }
-    expect(listener).toHaveBeenCalledOnce();
+    expect(listener.mock.calls).toEqual([['before'], ['after']]);
   });
 
   test.each(ALL)('codec %i gives back what it took, also nothing and after much', (type) => {

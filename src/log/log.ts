@@ -863,26 +863,9 @@ export class Log {
   async #latestBefore(startOffset: Offset): Promise<number | undefined> {
     const { logStartOffset, latestDeletedMs } = this;
     if (startOffset <= logStartOffset) return latestDeletedMs;
-    const { config, hasOpenClaims, segments } = this.#state;
-    if (this.isEvicted(logStartOffset) || hasOpenClaims) return undefined;
-    try {
-      const ofSegments = await this.#trimmer.latestOfSegmentsBefore(startOffset);
-      // Only a segment that stays is read, as damage would take the log out of service.
-      const found = segments.some(
-        (each) => each.baseOffset < startOffset && startOffset < each.endOffset,
-      )
-        ? await this.#reader.offsetForTime('largest', startOffset, config.indexIntervalBytes)
-        : undefined;
-      return Math.max(latestDeletedMs ?? -1, ofSegments, found?.timestampMs ?? -1);
-    } catch (error) {
-      if (
-        ![CorruptError, LogCorruptError, FileError, StorageError].some(
-          (kind) => error instanceof kind,
-        )
-      )
-        throw error;
-      return undefined;
-    }
+    if (this.isEvicted(logStartOffset)) return undefined;
+    const latestMs = await this.#trimmer.latestBefore(startOffset);
+    return latestMs === undefined ? undefined : Math.max(latestMs, latestDeletedMs ?? -1);
   }
 
   /** Removes leader epochs without records from the end of the log. */

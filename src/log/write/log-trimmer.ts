@@ -14,6 +14,7 @@ import type { LogState } from '../log-state.ts';
 import { addBatches } from '../segment/index-files.ts';
 import { Segment } from '../segment/segment.ts';
 import { findBatch } from '../segment/segment-read.ts';
+import type { OpenSegment } from '../segment/segment-readers.ts';
 import { maxTimestampOf } from '../segment/time-proof.ts';
 import type { TopicLogConfig } from '../topic-config.ts';
 import { hasEvents } from '../topic-config.ts';
@@ -87,22 +88,29 @@ export class LogTrimmer {
         from--;
       }
     } catch (error) {
-      if (![CorruptError, LogCorruptError, FileError].some((kind) => error instanceof kind))
-        throw error;
+      if (!isUnreadable(error)) throw error;
     }
     return from;
   }
 
-  /** The latest timestamp in the segments that end by `end`; -1 for none. Throws for damage. */
-  async latestOfSegmentsBefore(end: Offset): Promise<number> {
+  /** The latest timestamp of the batches before `end`; undefined if the disk does not tell it. */
+  async latestBefore(end: Offset): Promise<number | undefined> {
     const { segments, config } = this.#state;
     let latestMs = -1;
-    for (const segment of segments.filter((each) => each.endOffset <= end && !each.isEmpty))
-      latestMs = Math.max(
-        latestMs,
-        await this.#maxTimestamp(segment, config.indexIntervalBytes, -1),
-      );
-    return latestMs;
+    try {
+      for (const segment of segments.filter((each) => each.baseOffset < end && !each.isEmpty)) {
+        const ms = await (segment.endOffset <= end
+          ? this.#maxTimestamp(segment, config.indexIntervalBytes, -1)
+          : this.#shared.readers.use(segment, config.indexIntervalBytes, (open) =>
+              latestWithin(open, segment, end),
+            ));
+        latestMs = Math.max(latestMs, ms);
+      }
+      return latestMs;
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      return undefined;
+    }
   }
 
   /** A full disk must not prevent a deletion, so then only the memory has the gap. */
@@ -430,4 +438,22 @@ export class LogTrimmer {
       });
     }
   }
+}
+
+const isUnreadable = (error: unknown): boolean =>
+  [CorruptError, LogCorruptError, FileError].some((kind) => error instanceof kind);
+
+/** The latest timestamp of the segment's batches that begin before `end`. */
+async function latestWithin(open: OpenSegment, segment: Segment, end: Offset): Promise<number> {
+  const { indexes, file } = open;
+  const peak = indexes.searchFrom(indexes.peakBefore(end)) ?? segment.baseOffset;
+  const { position } = await findBatch(open, segment, offset(Math.min(peak, end - 1)));
+  const scanner = new BatchScanner(file, { from: position, to: segment.writtenBytes });
+  let latestMs = -1;
+  while (await scanner.fill())
+    for (let batch = scanner.next(); batch !== null; batch = scanner.next()) {
+      if (batch.baseOffset >= end) return latestMs;
+      latestMs = Math.max(latestMs, batch.maxTimestamp);
+    }
+  return latestMs;
 }

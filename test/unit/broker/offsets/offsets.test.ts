@@ -189,7 +189,8 @@ test.each([
   'a topic that is deleted while its records are looked through is gone for the caller%s',
   async (_, more) => {
     const { world } = await withRecords({ 'log.tail.cache.bytes': '0' });
-    world.machine.disk.plan({ operation: 'read', path: /t-0/, delayMs: 500, times: 9, ...more });
+    // Only the search is slow. The files go when the deletion of records has ended its own read.
+    world.machine.disk.plan({ operation: 'read', path: /t-0/, delayMs: 500, times: 1, ...more });
     world.machine.disk.plan({ operation: 'sync', path: /durable-marks/, delayMs: 50 });
     const listed = world.useCases.listOffset('t', 0, { timestampMs: NOW });
     const trimmed = world.useCases.deleteRecords('t', 0, 2);

@@ -49,7 +49,13 @@ test.each(Object.keys(ways))('a marker in %s needs Read, and is audited', async 
   if (way === 'a restore') {
     const topic = { name: 's', partitionCount: 1, replicationFactor: 1, configs: STORE };
     await world.run(
-      world.useCases.beginRestore({ ...topic, source: 'backup', origins: [], leaderEpoch: 1 }),
+      world.useCases.beginRestore({
+        ...topic,
+        source: 'backup',
+        origins: [],
+        growths: [],
+        leaderEpoch: 1,
+      }),
     );
     await grant({ user: 'feeder', cluster: true, operation: 'Alter' });
   } else await world.createTopic('s', 1, STORE);

@@ -33,7 +33,7 @@ export const brokerSettings: SettingGroup<BrokerConfig> = {
     key: 'queued.max.request.bytes',
     default: 384 * 1024 * 1024,
     min: 1024 * 1024,
-    doc: 'What all requests and responses may take in memory at a time: arriving, being worked on, waiting to be sent, and 16 KiB for each call that is open. Above three quarters of it, the broker refuses produce requests with BROKER_OVERLOADED, and above seven eighths it ends streams that send more. Unread requests may take a quarter, and unread responses five eighths; beyond that, the program with most of them loses its oldest call. It should hold three requests of the largest size.',
+    doc: 'What all requests and responses may take in memory at a time: arriving, being worked on, waiting to be sent, and 16 KiB for each call that is open. Above three quarters of it, the broker refuses produce requests with BROKER_OVERLOADED, and above seven eighths it ends streams that send more. Unread requests may take half, and unread responses five eighths; beyond that, the program with most of them loses its oldest call. It should hold three requests of the largest size.',
   }),
   keyCacheBytes: setting.bytes({
     key: 'key.cache.bytes',

@@ -51,6 +51,8 @@ export class RequestMemory {
   readonly unsent: MemoryPool<Evictable>;
   /** Requests that hold memory and will need more. The other half of `runningBytes` is for that. */
   readonly queued: MemoryPool<object>;
+  /** The gateway's writes, which wait for leaders. In `queued` they could keep out their own items. */
+  readonly forwarded: MemoryPool<object>;
   /** What is promised to large messages that are still to arrive, or to be made. */
   readonly permits: Readonly<Record<'arriving' | 'leaving', MemoryPool<object>>>;
   readonly #line = new Map<unknown, Set<() => boolean>>();
@@ -66,6 +68,7 @@ export class RequestMemory {
     this.unread = new MemoryPool(SHARES.short * limitBytes);
     this.unsent = new MemoryPool((SHARES.running - SHARES.step) * limitBytes);
     this.queued = new MemoryPool(this.runningBytes / 2);
+    this.forwarded = new MemoryPool(this.queued.limitBytes / 2);
     const permits = () => new MemoryPool<object>(this.stepBytes);
     this.permits = { arriving: permits(), leaving: permits() };
     this.#frozenReaders = new PeriodicTask(

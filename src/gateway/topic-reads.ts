@@ -1,6 +1,5 @@
 import type { StartPosition } from '../client/api/consumer.ts';
 import type { TopicMetadata } from '../client/cluster/cluster-metadata.ts';
-import { deletedSince } from '../client/consumer/offset-lookup.ts';
 import { VarveError } from '../client/errors.ts';
 import { isTransient } from '../client/keys/keyed-topic.ts';
 import { noPartition } from '../client/producer/partitioner.ts';
@@ -212,19 +211,14 @@ async function startOf(
   const count = partition === undefined ? topic.partitions.length : 1;
   const places = placesOf(topic.name, first, count);
   const limits = { readCommitted: true, timeoutMs: TIMEOUT_MS, signal: call.caller.signal };
-  const from = cursor ? undefined : positionOf(request, count);
-  if (typeof from === 'object' && 'timestampMs' in from && !skipDeleted) {
-    const lacking = await call.client.deps.offsets.findIncomplete(places, from.timestampMs, limits);
-    if (lacking !== undefined)
-      throw new VarveError(
-        'OFFSET_OUT_OF_RANGE',
-        `${deletedSince(lacking)}; choose a later time, or set skip_deleted`,
-      );
-  }
   // A partition that is newer than the cursor is read from its beginning.
   const offsets = cursor
     ? places.map((_, at) => cursor.offsets[at] ?? 0)
-    : await call.client.deps.offsets.find(places, from!, limits);
+    : await call.client.deps.offsets
+        .find(places, positionOf(request, count), { ...limits, needsAll: !skipDeleted })
+        .catch((error: unknown) => {
+          throw explained(error, topic.name);
+        });
   return { topic, first, offsets, skipDeleted };
 }
 

@@ -1,4 +1,5 @@
 import type { Growth } from '../../metadata/growths.ts';
+import type { QueueImage } from '../../metadata/queues.ts';
 import { KEYLESS } from '../../queue/job-chunks.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { askBusyKeys, checkUntilDone, nextWaitMs } from './busy-keys.ts';
@@ -6,10 +7,19 @@ import type { Offer } from './job-records.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 
+type BusyKeys = ReadonlySet<number> | undefined;
+
+const SHARED_MS = 100;
+/** By the ends of a growth. A reset makes a new image of the queue, so it gets no older answer. */
+const answers = new WeakMap<
+  QueueImage,
+  WeakMap<readonly number[], { readonly askedMs: number; readonly keys: Promise<BusyKeys> }>
+>();
+
 /** The jobs from `offset` on wait if they have one of these keys, or any while those are unknown. */
 interface Barrier {
   readonly offset: number;
-  readonly busyKeys: ReadonlySet<number> | undefined;
+  readonly busyKeys: BusyKeys;
 }
 
 /**
@@ -71,15 +81,25 @@ export class GrowthGate {
     return this.#deps.replicas.image.topics.get(this.#partition.topicId)?.growths ?? [];
   }
 
+  /** Undefined while they are unknown. The partitions of a broker share a recent answer. */
+  #busyKeysBefore(ends: readonly number[]): Promise<BusyKeys> {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const ofQueue = answers.getOrInsertComputed(this.#owner.queue, () => new WeakMap());
+    const known = ofQueue.get(ends);
+    if (known !== undefined && nowMs - known.askedMs < SHARED_MS) return known.keys;
+    const keys = askBusyKeys(this.#owner, this.#deps, this.#partition.topicId, ends).then(
+      ({ isKnown, keyHashes }) => (isKnown ? new Set(keyHashes) : undefined),
+    );
+    ofQueue.set(ends, { askedMs: nowMs, keys });
+    return keys;
+  }
+
   async #check(): Promise<boolean> {
-    const { topicId, topicPartition } = this.#partition;
+    const { topicPartition } = this.#partition;
     const barriers: Barrier[] = [];
     const growths = this.#owner.queue.ordersKeys ? this.#growths.slice(this.#passed) : [];
     for (const { ends } of growths) {
-      const busy = ends.includes(-1)
-        ? undefined
-        : await askBusyKeys(this.#owner, this.#deps, topicId, ends);
-      const busyKeys = busy?.isKnown ? new Set(busy.keyHashes) : undefined;
+      const busyKeys = ends.includes(-1) ? undefined : await this.#busyKeysBefore(ends);
       if (barriers.length === 0 && busyKeys?.size === 0) this.#passed++;
       else barriers.push({ offset: Math.max(0, ends[topicPartition.partition] ?? 0), busyKeys });
       if (busyKeys === undefined) break;

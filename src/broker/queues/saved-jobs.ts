@@ -66,7 +66,12 @@ export class SavedJobs {
     const end = sharedEnd(epochs, log.leaderEpochs.entries, log.logEndOffset);
     // What retention has deleted before the queue began was never a job.
     const from = nextOffset === 0 ? log.logStartOffset : Math.min(nextOffset, end);
-    return new SavedJobs({ nextOffset: from, chunks }, first, { leader, stateEpoch }, log, deps);
+    const writer = { leader, stateEpoch };
+    const saved = new SavedJobs({ nextOffset: from, chunks }, first, writer, log, deps);
+    // Where the topic has grown, other partitions wait for the stored offset.
+    if (from > nextOffset && deps.replicas.image.topics.get(topicId)?.growths)
+      await saved.#store(from, []);
+    return saved;
   }
 
   /** The memory that `open` will take; 0 if nothing is stored but an offset. */
@@ -101,18 +106,8 @@ export class SavedJobs {
   async save(hasErrors: boolean): Promise<JobChanges> {
     const jobs = this.#jobs!;
     const changes = jobs.takeChanges({ hasErrors });
-    const { nextOffset, chunks } = changes;
-    const epochs = historyOf(this.#log.leaderEpochs.entries, nextOffset);
-    const request = {
-      leader: this.#leader,
-      stateEpoch: this.#stateEpoch,
-      serial: ++this.#serial,
-      progress: { nextOffset, epochs, chunks },
-    };
     try {
-      const coordinator = await this.#deps.coordinatorOf(this.#leader.queueId);
-      const { freeBytes } = await coordinator.saveQueueState(request);
-      this.#deps.memory.coordinatorFreeBytes = freeBytes!;
+      await this.#store(changes.nextOffset, changes.chunks);
     } catch (error) {
       jobs.restore(changes);
       throw error;
@@ -120,5 +115,19 @@ export class SavedJobs {
     jobs.confirm(changes);
     this.startOffset = changes.startOffset;
     return changes;
+  }
+
+  /** @param chunks those that have changed */
+  async #store(nextOffset: number, chunks: JobChanges['chunks']): Promise<void> {
+    const epochs = historyOf(this.#log.leaderEpochs.entries, nextOffset);
+    const request = {
+      leader: this.#leader,
+      stateEpoch: this.#stateEpoch,
+      serial: ++this.#serial,
+      progress: { nextOffset, epochs, chunks },
+    };
+    const coordinator = await this.#deps.coordinatorOf(this.#leader.queueId);
+    const { freeBytes } = await coordinator.saveQueueState(request);
+    this.#deps.memory.coordinatorFreeBytes = freeBytes!;
   }
 }

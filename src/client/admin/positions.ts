@@ -3,7 +3,7 @@ import type { Position } from '../api/admin-groups.ts';
 import type { OffsetSpec } from '../api/admin-records.ts';
 import type { CallOptions, Outcome } from '../api/calls.ts';
 import type { StartPosition } from '../api/consumer.ts';
-import { deletedSince } from '../consumer/offset-lookup.ts';
+import { timeIsGone } from '../consumer/offset-lookup.ts';
 import { VarveError } from '../errors.ts';
 import { partitionIndex, topicName } from '../options.ts';
 import type { TopicQueries } from './admin-calls.ts';
@@ -45,10 +45,7 @@ export async function offsetsOf(
     const [start, end] = [starts[at]!, ends[at]!];
     const error = start.error ?? end.error;
     if (error !== undefined) return { topic, partition, offset: -1, error };
-    if (start.isIncomplete) {
-      const detail = `${deletedSince(start)}; choose a later time, or earliest for what is left`;
-      return { topic, partition, offset: -1, error: new VarveError('OFFSET_OUT_OF_RANGE', detail) };
-    }
+    if (start.isIncomplete) return { topic, partition, offset: -1, error: timeIsGone(start) };
     // No record is as late as the time asked for, so the next one that comes is the first.
     const found = start.offset < 0 ? end.offset : start.offset;
     const offset = countsOffsets(to) ? countedOffset(to, found, end.offset) : found;

@@ -26,7 +26,8 @@ export interface ConsumerSettings {
   /** Empty for none. */
   readonly rack: string;
   readonly onOutOfRange: 'error' | 'earliest' | 'latest';
-  readonly needsTombstones: boolean;
+  /** It fails rather than begin at a time, or pass tombstones, that are deleted. */
+  readonly needsAll: boolean;
   readonly checkCrcs: boolean;
   readonly maxDecompressedBytes: number;
   readonly requestTimeoutMs: number;
@@ -85,7 +86,7 @@ export function consumerSettings(
     readCommitted: isolation === 'read_committed',
     rack: text('rack', rack),
     onOutOfRange: oneOf('onOutOfRange', onOutOfRange, ['error', 'earliest', 'latest']),
-    needsTombstones: onOutOfRange === 'error' && !(showsRecords in options),
+    needsAll: onOutOfRange === 'error' && !(showsRecords in options),
     checkCrcs,
     maxDecompressedBytes: wholeNumber('maxDecompressedBytes', maxDecompressedBytes, { min: 1 }),
     requestTimeoutMs: milliseconds('requestTimeoutMs', requestTimeoutMs, 1),

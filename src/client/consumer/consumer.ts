@@ -60,7 +60,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   readonly #decoder: RecordDecoder<OutputOf<K>, OutputOf<V>>;
   readonly #readers: ReaderTable;
   readonly #paused = new Set<string>();
-  /** A replay watches its tombstones itself. */
+  /** Undefined unless it needs all records. A replay judges that itself. */
   readonly #tombstones: TombstoneCheck | undefined;
   readonly #stops: readonly (() => void)[];
   readonly #done = quietResolvers<void>();
@@ -81,7 +81,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     this.#deps = deps;
     this.#readers = deps.readers ?? new ReaderTable();
     this.#signal = options.signal;
-    if (!deps.isReplay && this.#settings.needsTombstones) this.#tombstones = new TombstoneCheck();
+    if (!deps.isReplay && this.#settings.needsAll) this.#tombstones = new TombstoneCheck();
     this.#decoder = new RecordDecoder(
       options,
       this.#settings.maxDecompressedBytes,
@@ -150,7 +150,8 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     const reader = this.#reader(target);
     const { readCommitted, requestTimeoutMs: timeoutMs } = this.#settings;
     const { offsets } = this.#deps;
-    const found = await offsets.find([reader], position, { readCommitted, timeoutMs });
+    const needsAll = this.#tombstones !== undefined;
+    const found = await offsets.find([reader], position, { readCommitted, timeoutMs, needsAll });
     if (this.#closed) throw closedError('consumer');
     this.#fetcher?.stop(reader);
     reader.moveTo(found[0]!);
@@ -351,6 +352,8 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     if (endsAtTransaction) ends = await offsets.findSome(partitions, 'latest', options);
     else if (untilEnd) ends = await offsets.findEnds(partitions, options, requestTimeoutMs);
     const answered = partitions.filter((_, at) => ends[at] !== undefined);
+    // Only a time that the program has given counts, and not one that stands for the end.
+    const needsAll = this.#tombstones !== undefined && from === this.#settings.from;
     // A second lookup would find a later end, and too few records would precede this one.
     const found =
       untilEnd && typeof from === 'object' && 'last' in from
@@ -360,7 +363,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
             from.last,
             options,
           )
-        : offsets.findSome(answered, from, options);
+        : offsets.findSome(answered, from, { ...options, needsAll });
     const starts = (await found).values();
     return ends.map((endOffset) => {
       const position = endOffset === undefined ? undefined : starts.next().value;

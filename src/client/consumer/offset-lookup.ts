@@ -12,6 +12,8 @@ import { MarkerWait } from './marker-wait.ts';
 export interface OffsetLookupOptions {
   readonly readCommitted: boolean;
   readonly timeoutMs: number;
+  /** A time from which records are deleted fails with OFFSET_OUT_OF_RANGE. */
+  readonly needsAll?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -63,16 +65,6 @@ export class OffsetLookup {
   ): Promise<Pick<OffsetAnswer, 'tombstonesFrom' | 'compactedTo'>[]> {
     const queries = partitions.map((each) => queryOf(each, { earliest: true }));
     return (await this.#answers(queries, options, false)) as OffsetAnswer[];
-  }
-
-  /** A partition that lacks records from this time on, if there is one. */
-  async findIncomplete(
-    partitions: readonly LookupPartition[],
-    timestampMs: number,
-    options: OffsetLookupOptions,
-  ): Promise<TopicPartition | undefined> {
-    const queries = partitions.map((each) => queryOf(each, { timestampMs }));
-    return (await this.#answers(queries, options, false)).find((each) => each?.isIncomplete);
   }
 
   /** Looks up offsets. Gives undefined for partitions whose leaders have not responded in time. */
@@ -181,6 +173,8 @@ export class OffsetLookup {
     const answers = await this.#answers(queries, options, someAreEnough, (answer, waited) =>
       markers.isOver(answer, waited),
     );
+    const lacking = options.needsAll ? answers.find((answer) => answer?.isIncomplete) : undefined;
+    if (lacking !== undefined) throw timeIsGone(lacking);
     return answers.map((answer) => answer && markers.offsetOf(answer));
   }
 
@@ -247,3 +241,9 @@ export const topicRecreated = (topic: string): VarveError =>
 /** For an answer to a time that is incomplete. */
 export const deletedSince = (partition: TopicPartition): string =>
   `records of ${partitionName(partition)} from that time on are deleted`;
+
+export const timeIsGone = (partition: TopicPartition): VarveError =>
+  new VarveError(
+    'OFFSET_OUT_OF_RANGE',
+    `${deletedSince(partition)}; choose a later time, or earliest for what is left`,
+  );

@@ -94,7 +94,7 @@ export class PartitionReader implements TopicPartition {
 
   /** The application will get no record before this offset, and has finished those that it got. */
   get finishedTo(): number {
-    return this.isPaused || this.isFinished ? Number.POSITIVE_INFINITY : this.#position;
+    return this.isFinished ? Number.POSITIVE_INFINITY : this.#position;
   }
 
   /**

@@ -92,14 +92,11 @@ export class GroupDriver {
       : undefined;
     const checkResponse = (reader: PartitionReader, fetched: FetchedPartition): void =>
       this.#checkTombstones(reader as HeldPartition, fetched);
-    // A program that commits by hand may never do so while it gets no records.
-    const groupProgress =
-      isManual && !committer
-        ? undefined
-        : {
-            committedOffsets: (topic: string) => this.start.committedOffsets(topic),
-            isTransactional: committer !== undefined,
-          };
+    const groupProgress = {
+      committedOffsets: (topic: string) => this.start.committedOffsets(topic),
+      isTransactional: committer !== undefined,
+      holdsCommits: () => isManual || held.all.some((each) => each.hasBegunRecords),
+    };
     const checks = { checkGap: check, checkResponse, groupProgress };
     this.fetcher = new Fetcher(fetching, env, { ...deps, isAssigned: true, ...checks }, held);
     this.start = new GroupStart(this.settings, options.topics, deps);
@@ -266,6 +263,7 @@ export class GroupDriver {
     if (this.#committer !== undefined && !this.state.isClosing) await this.#committer.prepare();
     if (this.state.isClosing) return;
     this.state.joined();
+    this.fetcher.growths.forgetCommits();
     this.#session = new GroupSession(this.settings.session, this.#env, this.#deps, {
       onAssigned: (partitions) => {
         this.state.assigned(partitions);

@@ -91,8 +91,15 @@ export class GroupStart {
     signal?: AbortSignal,
   ): Promise<number[]> {
     if (partitions.length === 0) return [];
-    const { readCommitted, requestTimeoutMs: timeoutMs } = this.#settings.fetching;
-    return await this.#deps.offsets.find(partitions, at, { readCommitted, timeoutMs, signal });
+    const { fetching, stopsAtLoss } = this.#settings;
+    const { readCommitted, requestTimeoutMs: timeoutMs } = fetching;
+    const options = {
+      readCommitted,
+      timeoutMs,
+      signal,
+      needsAll: stopsAtLoss || fetching.needsAll,
+    };
+    return await this.#deps.offsets.find(partitions, at, options);
   }
 
   /**

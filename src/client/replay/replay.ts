@@ -11,7 +11,7 @@ import type * as api from '../api/replay.ts';
 import type { Checkpoint, ReplayOptions } from '../api/replay.ts';
 import type { Serialization } from '../api/serialization.ts';
 import type { AtomicWrite, BeforeAppend } from '../consumer/append-puller.ts';
-import type { Consumer, ConsumerDeps } from '../consumer/consumer.ts';
+import { type Consumer, type ConsumerDeps, positionOf } from '../consumer/consumer.ts';
 import { deletedSince } from '../consumer/offset-lookup.ts';
 import { ReaderTable } from '../consumer/partition-reader.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
@@ -196,6 +196,8 @@ export class Replay<K, V> implements api.Replay<K, V> {
 
   async seek(target: SeekTarget): Promise<void> {
     await this.#started();
+    if (this.#topics.includes(target.topic))
+      await this.#checkTime(target.topic, [target.partition], positionOf(target));
     await this.#consumer.seek(target);
   }
 
@@ -343,12 +345,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
       isCheckpoint(this.#from) || this.#from === 'earliest' ? firsts.slice(known.length) : [];
     const cut = wanted.find(({ offset, onlyCompacted }) => offset > 0 && !onlyCompacted);
     if (cut !== undefined) this.#incomplete(deletedRecords(cut));
-    if (typeof this.#from === 'object' && 'timestampMs' in this.#from) {
-      const lacking = (await this.#ask(topic, this.#from, indexes)).find(
-        (each) => each.isIncomplete,
-      );
-      if (lacking !== undefined) this.#incomplete(notWhole(deletedSince(lacking)));
-    }
+    await this.#checkTime(topic, indexes, this.#from);
     if (this.#mustBeWhole && known.length === 0 && wanted.some(({ expires }) => expires))
       this.#deps.logger.warn({ topic }, EXPIRY_WARNING);
     const seen = known.map((offset, at) => from?.tombstonesSeenTo?.[at] ?? offset);
@@ -424,6 +421,17 @@ export class Replay<K, V> implements api.Replay<K, V> {
     const failed = responses.find(({ error }) => error !== undefined);
     if (failed !== undefined) throw failed.error;
     return responses;
+  }
+
+  /** A start at a time needs all records from then on. */
+  async #checkTime(
+    topic: string,
+    indexes: readonly number[],
+    from: StartPosition | Checkpoint,
+  ): Promise<void> {
+    if (typeof from !== 'object' || !('timestampMs' in from)) return;
+    const lacking = (await this.#ask(topic, from, indexes)).find((each) => each.isIncomplete);
+    if (lacking !== undefined) this.#incomplete(notWhole(deletedSince(lacking)));
   }
 
   #incomplete(err: VarveError): void {

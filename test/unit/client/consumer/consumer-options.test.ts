@@ -12,7 +12,7 @@ test('what is not given has the documented default', () => {
   expect(settings({ topics: ['orders'] })).toEqual({
     subscription: new Map([['orders', undefined]]),
     from: 'latest',
-    needsTombstones: true,
+    needsAll: true,
     untilEnd: false,
     prefetchBytes: 8 * 1024 * 1024,
     readCommitted: true,

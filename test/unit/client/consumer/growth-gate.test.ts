@@ -83,14 +83,11 @@ test('aborted records and markers before a growth hold no reader up', async () =
   expectOrder(seen);
 });
 
-test('a reader waits for no partition that it does not read, has paused, or is past the growth in', async () => {
+test('a reader waits for no partition that it does not read, or is past the growth in', async () => {
   const { client, admin, run, pass, send } = await grownWorld([2, 4]);
   const added = client.consumer({ topics: [{ topic: 't', partition: 3 }], until: 'end' });
   const { length } = await run(Array.fromAsync(added));
   expect(length).toBeGreaterThan(0);
-  const paused = client.consumer({ topics: ['t'], from: 'earliest' });
-  paused.pause([0, 1, 2].map((partition) => ({ topic: 't', partition })));
-  expect((await run(paused[Symbol.asyncIterator]().next())).value.partition).toBe(3);
 
   await run(admin.createQueue('q', { topics: ['t'], order: 'key', from: 'latest' }));
   const seen = [];
@@ -103,16 +100,55 @@ test('a reader waits for no partition that it does not read, has paused, or is p
   expect(seen.sort()).toEqual([...KEYS, ...KEYS].sort());
 });
 
-test('a member that commits by hand does not wait for the commits of another', async () => {
-  const { newClient, until } = await grownWorld([2, 4]);
+test('a paused partition holds newer records back until it is resumed', async () => {
+  const { client, pass, until, expectOrder } = await grownWorld([2, 4]);
+  const consumer = client.consumer({ ...ofTopic, from: 'earliest' });
+  const first = [{ topic: 't', partition: 0 }];
+  consumer.pause(first);
   const seen = [];
-  for (const _ of [1, 2]) {
-    const member = (await newClient()).consumer({ ...ofTopic, group: 'g', commit: 'manual' });
-    void (async () => {
-      for await (const record of member) seen.push(record);
-    })();
-  }
+  void (async () => {
+    for await (const record of consumer) seen.push(record);
+  })();
+  await pass(1_000);
+  consumer.resume(first);
   await until(seen);
+  expectOrder(seen);
+});
+
+test.each(['manual', 'auto'])(
+  'members that hold their commits (%s) do not wait for each other for ever',
+  async (commit) => {
+    const { newClient, pass, send, run, admin, until, expectOrder } = await grownWorld([2]);
+    const seen = [];
+    for (const _ of [1, 2]) {
+      const member = (await newClient()).consumer({ ...ofTopic, group: 'g', commit });
+      void (async () => {
+        for await (const record of member) {
+          if (commit === 'auto' && record.value === '18') member.begin(record);
+          seen.push(record);
+        }
+      })();
+    }
+    await pass(10_000);
+    await run(send());
+    await run(admin.createPartitions([{ name: 't', totalCount: 5 }]));
+    await run(send());
+    await until(seen);
+    expectOrder(seen);
+  },
+);
+
+test('a new queue runs on a grown topic whose older records are gone', async () => {
+  const { client, admin, run, pass, send } = await grownWorld([2, 4]);
+  const all = [0, 1, 2, 3].map((partition) => ({ topic: 't', partition, beforeOffset: -1 }));
+  await run(admin.deleteRecords(all));
+  await run(admin.createQueue('q', { topics: ['t'], order: 'key' }));
+  const seen = [];
+  void client.queue('q', STRINGS).run({}, ({ key }) => void seen.push(key));
+  await pass(1_000);
+  await run(send());
+  await pass(5_000);
+  expect(seen.sort()).toEqual(KEYS.toSorted());
 });
 
 test('a reader says that it waits for a partition without a leader, and goes on after it', async () => {

@@ -25,12 +25,21 @@ async function afterRetention(nodes = 1) {
 }
 
 test('a start at a time that retention has passed fails in every way', async () => {
-  const { admin, run, failure, refusal, ask, send, oldMs, replay } = await afterRetention();
+  const { root, admin, run, pass, failure, refusal, ask, send, oldMs, replay } =
+    await afterRetention();
   await send('new');
   expect(await failure(replay(oldMs))).toMatchObject({ code: 'INCOMPLETE_REPLAY' });
   expect(await run(replay(oldMs, { onIncomplete: 'warn' }))).toEqual(['new']);
   const from = { timestampMs: oldMs };
+  const member = root.consumer({ topics: ['t'], group: 'm' });
+  void member.run({}, () => {});
+  await pass(5_000);
+  const target = { topic: 't', partition: 0, ...from };
   for (const call of [
+    () => Array.fromAsync(root.consumer({ topics: ['t'], from })),
+    () => root.consumer({ topics: ['t'] }).seek(target),
+    () => root.replay('t', { from: { offset: 1 } }).seek(target),
+    () => member.seek(target),
     () => admin.resetGroupOffsets('g', [{ topic: 't', to: from }]),
     () => admin.createQueue('q', { topics: ['t'], from }),
   ])

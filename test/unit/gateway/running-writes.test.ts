@@ -51,7 +51,14 @@ test('writes that wait through a change of leader do not keep out their own appe
   await cluster.killNode(leaderId);
   const values = [Buffer.alloc(900_000)];
   const append = (key) =>
-    begin('append', { node, topic: 's', expectedVersion: -2, key: Buffer.from(key), values }).then(
+    begin('append', {
+      node,
+      topic: 's',
+      expectedVersion: -2,
+      id: key,
+      key: Buffer.from(key),
+      values,
+    }).then(
       () => 'stored',
       ({ message }) => message.match(/take their share/)?.[0] ?? message,
     );

@@ -236,7 +236,7 @@ test('the writes of a caller over its quota leave room for others, and all are s
   await user('ann', { producer: 't' });
   await run(admin.setQuota({ user: 'ann' }, { producerByteRate: 100_000 }));
   await pass(100);
-  const request = { node: 1, user: 'ann', records: [{ value: Buffer.alloc(100_000) }] };
+  const request = { node: 1, user: 'ann', records: [{ value: Buffer.alloc(50_000) }] };
   const outcomes = Promise.allSettled(numbers(20).map(() => begin('send', request)));
   await pass(500);
   await ask('send', { ...request, user: 'root' });
@@ -256,7 +256,7 @@ test('throttled writes whose callers have hung up take their share until their s
   await user('ann', { producer: 't' });
   await run(admin.setQuota({ user: 'ann' }, { producerByteRate: 1_000 }));
   await pass(100);
-  const request = { node: 1, user: 'ann', records: [{ value: Buffer.alloc(100_000) }] };
+  const request = { node: 1, user: 'ann', records: [{ value: Buffer.alloc(50_000) }] };
   async function isRefused() {
     const hangUp = new AbortController();
     const outcome = begin('send', { ...request, signal: hangUp.signal }).catch(

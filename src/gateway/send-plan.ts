@@ -17,12 +17,14 @@ import { invalid } from './statuses.ts';
 /** With an id, only `nowMs` differs between the attempts of a request. */
 export interface SendTerms {
   readonly partitionCount: number;
+  /** The present number of partitions, for the delayed records. */
+  readonly delayedCount: number;
   /** The partition of the records without a key. */
   readonly keyless: number;
   /** The most bytes of a batch with several records. */
   readonly batchBytes: number;
   /** The producer fields of the first batch of each partition. */
-  readonly producer: BatchProducer;
+  producerIn(partition: number): BatchProducer;
   /** The caller may send all batches again. */
   readonly hasId: boolean;
   /** Begins the names of delayed records that have none. */
@@ -63,14 +65,16 @@ const MAX_BATCHES = 100;
 /** Checks the records, and turns them into the batches that each attempt sends alike. Pure. */
 export function planSend({ topic, records }: messages.SendRequest, terms: SendTerms): SendPlan {
   checkRecordCount(records);
-  const { partitionCount, keyless, nowMs } = terms;
+  const { keyless, nowMs } = terms;
   const byPartition = new Map<number, PlacedRecord[]>();
   const delayed: ScheduleEntry[] = [];
   const positions = records.map((record, index) => {
     const { key = null, value = null, delayMs, atMs, scheduleId } = record;
-    const { partition = key === null ? keyless : partitionForKey(key, partitionCount) } = record;
+    const isDelayed = delayMs !== 0 || atMs !== 0 || scheduleId !== '';
+    const count = isDelayed ? terms.delayedCount : terms.partitionCount;
+    const { partition = key === null ? keyless : partitionForKey(key, count) } = record;
     const position = { partition, offset: -1 };
-    if (delayMs !== 0 || atMs !== 0 || scheduleId !== '') {
+    if (isDelayed) {
       // Before any record of the request is stored.
       const mistake = secondsMistake('at_ms', atMs, nowMs);
       if (mistake !== undefined) throw invalid(mistake);
@@ -89,7 +93,10 @@ export function planSend({ topic, records }: messages.SendRequest, terms: SendTe
     );
   const batches = new Map<number, Batch[]>();
   for (const [partition, own] of byPartition)
-    batches.set(partition, batchesOf(own, terms, `${topic}-${partition}`));
+    batches.set(
+      partition,
+      batchesOf(own, terms.producerIn(partition), terms, `${topic}-${partition}`),
+    );
   return { positions, batches, delayed };
 }
 
@@ -111,7 +118,8 @@ function entryOf(record: messages.NewRecord, partition: number, id: string): Sch
 
 function batchesOf(
   records: readonly PlacedRecord[],
-  { producer, batchBytes, hasId }: SendTerms,
+  producer: BatchProducer,
+  { batchBytes, hasId }: SendTerms,
   name: string,
 ): Batch[] {
   const builders: BatchBuilder[] = [];

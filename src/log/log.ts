@@ -236,9 +236,11 @@ export class Log {
     return this.#state.producers.check(batch) !== null;
   }
 
-  isRepeat(batch: BatchView): boolean {
+  /** Whether the log has this batch, or one of a later epoch of its producer. */
+  hasPassed(batch: BatchView): boolean {
     const verdict = batch.hasProducer ? this.#state.producers.check(batch) : null;
-    return verdict !== null && !('error' in verdict);
+    if (verdict === null) return false;
+    return !('error' in verdict) || verdict.error === Errors.INVALID_PRODUCER_EPOCH;
   }
 
   hasProducer(id: ProducerId): boolean {

@@ -290,7 +290,7 @@ function checkRouting(
 
 function isRepeatIn(log: Log, records: Uint8Array): boolean {
   try {
-    return log.isRepeat(new BatchView(records, 0));
+    return log.hasPassed(new BatchView(records, 0));
   } catch (error) {
     if (error instanceof CorruptError) return false;
     throw error;

@@ -66,7 +66,7 @@ export class KeyRouter {
         return outcome as Response;
       }
       retry ??= new Retry(this.#env);
-      if (isFinal(outcome, retry) || this.#isMisrouted(item, outcome)) throw outcome;
+      if (isFinal(outcome, retry) || this.isMisrouted(item, outcome)) throw outcome;
       deadline.lastError = outcome;
       const { over, timer } = this.backOff(retry.next(), item, stream);
       await deadline.race(over).finally(() => timer.cancel());
@@ -167,7 +167,8 @@ export class KeyRouter {
     }
   }
 
-  #isMisrouted({ topic, partitionCount }: KeyItem, { code }: VarveError): boolean {
+  /** Whether a leader has refused the item because its topic has got more partitions. */
+  isMisrouted({ topic, partitionCount }: KeyItem, { code }: VarveError): boolean {
     if (!partitionCount || code !== 'STALE_METADATA') return false;
     return partitionCount < (this.#metadata.topic(topic)?.partitions.length ?? 0);
   }

@@ -66,6 +66,31 @@ test('a group that lags while the topic grows under load keeps each key in order
   expectOrder(seen);
 });
 
+test.each([undefined, 'g'])(
+  'a reader that is busy learns of a growth in time (group %s)',
+  async (group) => {
+    const { newClient, admin, run, pass, send, until, expectOrder } = await grownWorld([3]);
+    const seen = [];
+    const busy = Promise.withResolvers();
+    const consumer = (await newClient()).consumer({
+      ...ofTopic,
+      from: 'earliest',
+      ...(group && { group }),
+    });
+    void (async () => {
+      for await (const record of consumer) if (seen.push(record) === 1) await busy.promise;
+    })();
+    await pass(5_000);
+    for (const totalCount of [4, 5]) {
+      await run(admin.createPartitions([{ name: 't', totalCount }]));
+      await run(send());
+    }
+    busy.resolve();
+    await until(seen);
+    expectOrder(seen);
+  },
+);
+
 test('aborted records and markers before a growth hold no reader up', async () => {
   const { client, admin, run, send, take, until, expectOrder, failure } = await grownWorld([2]);
   const producer = client.producer({ ...STRINGS, transactionalId: 'x' });

@@ -6,7 +6,7 @@ import type { Clock, Timers } from '../env/ports.ts';
 import { warnProcess } from '../env/process-warning.ts';
 import { loadHttp2PastFakes } from '../env/real-time.ts';
 import { uncaughtErrors } from '../env/uncaught-errors.ts';
-import { GrpcTransport } from '../rpc/grpc/grpc-transport.ts';
+import { GrpcConnector } from '../rpc/grpc/grpc-connector.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import type { Client, ConnectOptions } from './api/client.ts';
 import { type ClientPorts, openClient } from './client.ts';
@@ -57,6 +57,6 @@ export async function connectWith(
   const tracing = options.tracing === false ? undefined : await loadTracing();
   const env = { clock, timers, random: new NodeRandom(), tracing, uncaughtErrors };
   const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
-  const transport = new GrpcTransport({ onUnexpectedError }, env);
+  const transport = new GrpcConnector({ onUnexpectedError }, env);
   return openClient({ ...options, logger }, { env, transport, tls, takesAnyCluster });
 }

@@ -36,7 +36,7 @@ const streams = new Map(
     },
   ]),
 );
-const memory = memoryOf(TOO_MUCH);
+const memory = memoryOf(TOO_MUCH / 2);
 const { address } = await openGrpcListener(
   `127.0.0.1:${process.argv[2]}`,
   { unary: new Map(), streams },

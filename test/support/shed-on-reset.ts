@@ -9,7 +9,8 @@ import { openGrpcListener } from '../../src/rpc/grpc/grpc-listener.ts';
 import { memoryOf } from './listen-options.ts';
 
 const STREAMS = 3;
-const TOO_MUCH = 1024 * 1024;
+/** Half of it must hold the calls that stay open. */
+const TOO_MUCH = 4 * 1024 * 1024;
 const ignore = () => {};
 const events = { onMessage: ignore, onEnd: ignore, onDrain: ignore, onClose: ignore };
 const victims = [];

@@ -1,4 +1,5 @@
 import type { Clock } from '../../env/ports.ts';
+import type { Log } from '../../log/log.ts';
 import { checkWriter } from '../../log/write/allowed-writes.ts';
 import { checkLedBatches } from '../../log/write/append-check.ts';
 import { COORDINATOR_TOPICS } from '../../metadata/image.ts';
@@ -97,6 +98,8 @@ interface Pending {
   /** The first batch's records as its conversion has decompressed them, so the log need not again. */
   content: Uint8Array | undefined;
   onFinished: Verdict['onFinished'];
+  /** The leader epoch in which the routing of its keys was checked, if it was. */
+  routedIn: number | undefined;
 }
 
 /**
@@ -164,6 +167,7 @@ export class Produce {
         takenBytes: 0,
         content: undefined,
         onFinished: undefined,
+        routedIn: undefined,
       });
     return request.response.promise;
   }
@@ -176,6 +180,7 @@ export class Produce {
   #process(item: ProduceItem, pending: Pending): void {
     const partition = this.#find(item, pending);
     if (partition === undefined) return;
+    if (item.partitionCount) pending.routedIn = partition.leaderEpoch;
     this.#convert(partition, item, pending, (records) =>
       this.#check(partition, records, pending, () =>
         this.#admit(partition, records, pending, (origin) =>
@@ -292,6 +297,11 @@ export class Produce {
       this.#refuse(pending, refusal ?? REHEARSED);
       return;
     }
+    const { routedIn = partition.leaderEpoch } = pending;
+    if (routedIn !== partition.leaderEpoch && !hasPassed(log, records)) {
+      this.#refuse(pending, MAY_HAVE_GROWN);
+      return;
+    }
     const acks = origin === 'transaction' ? 'all' : options.acks;
     const overtakes = this.#firstBatches.wouldOvertake(partition, pending.batchId);
     let outcome = overtakes ? OVERTAKES : partition.append(records, origin, acks, pending.content);
@@ -336,6 +346,17 @@ export class Produce {
     request.results[index] = result;
     if (--request.unfinished === 0) request.response.resolve(request.results);
   }
+}
+
+const MAY_HAVE_GROWN: Refusal = {
+  error: Errors.STALE_METADATA,
+  detail: 'the topic may have got more partitions while the batch waited',
+};
+
+/** See `Log.hasPassed`. False for malformed records. */
+export function hasPassed(log: Log, records: Uint8Array): boolean {
+  const first = firstOfProducer(records);
+  return first !== undefined && log.hasPassed(first);
 }
 
 type Origin = 'client' | 'delivery' | 'transaction';

@@ -26,7 +26,8 @@ const MAX_PAGES = 10;
 export type Confirmed = 'all' | 'compaction';
 
 /**
- * Adds partitions, unless the keys that move would break compaction or the key order of a queue.
+ * Adds partitions, unless the keys that move would break compaction or the key order of a queue, or
+ * have scheduled records.
  *
  * @throws ApiError a retriable one if that is not known
  */
@@ -48,7 +49,7 @@ export async function addPartitions(
     const topic = topicByName(metadata.image, wanted.name);
     if (topic === undefined || !mayGrow(topic, wanted)) continue;
     const guardsCompaction = confirmed !== 'compaction' && isCompacted(context, topic);
-    const guardsKeys = guardsCompaction || orderedQueuesOf(context, topic).length > 0;
+    const guardsKeys = confirmed === undefined || orderedQueuesOf(context, topic).length > 0;
     const losses = [
       // First, as a record that is delivered meanwhile then counts below.
       ...(guardsKeys ? await strandedSchedules(context, topic) : []),

@@ -1,15 +1,12 @@
 import { producerCommand } from '../../access/wording.ts';
-import { CorruptError } from '../../codec/reader.ts';
 import { checkRecordProtection } from '../../controller/topics/deletion-protection.ts';
 import { refuseNewProducer } from '../../log/derived/producers/producer-memory.ts';
-import type { Log } from '../../log/log.ts';
 import { RemoteReadError } from '../../log/remote-logs.ts';
 import { liveTopic, metadataLevel, topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { GAP_CAUSES_LEVEL } from '../../model/features.ts';
 import { NO_LEADER_EPOCH, type ProducerId, type TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
-import { BatchView } from '../../records/batch-view.ts';
 import type { PartitionClaim } from '../../replication/partition-lookup.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import {
@@ -42,6 +39,7 @@ import {
 import { describeProducers, type ProducersResponse } from '../produce/describe-producers.ts';
 import {
   failedProduce,
+  hasPassed,
   type ProduceItem,
   type ProduceOptions,
   type ProduceResult,
@@ -283,18 +281,9 @@ function checkRouting(
   const count = partitionCount && topicByName(replicas.image, topic)?.partitions.length;
   if (!count || count === partitionCount) return undefined;
   const replica = replicas.partition(topic, partition);
-  if (replica && isRepeatIn(replica.log, records)) return undefined;
+  if (replica && hasPassed(replica.log, records)) return undefined;
   const detail = `the keys were routed by ${partitionCount} partitions, and this broker knows ${count}`;
   return refuse('STALE_METADATA', detail);
-}
-
-function isRepeatIn(log: Log, records: Uint8Array): boolean {
-  try {
-    return log.hasPassed(new BatchView(records, 0));
-  } catch (error) {
-    if (error instanceof CorruptError) return false;
-    throw error;
-  }
 }
 
 function startFetch(context: Context, source: FetchSource, terms: FetchTerms): FetchOnce {

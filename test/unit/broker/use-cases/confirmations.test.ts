@@ -122,7 +122,7 @@ test.each([
   await run(admin.createTopic({ name: 'plain' }));
   const schedule = (record) => run(client.producer().schedule({ value: '1', ...when, ...record }));
   await schedule({ topic: 'plain', id: 'keyed', key: 'a' });
-  expect(await grow(world, 'plain', 5)).toBeUndefined();
+  expect((await grow(world, 'plain', 5)).message).toContain('scheduled records with these keys');
   if (topic === 't') await schedule({ topic, id: 'keyless' });
   expect(await grow(world, topic, 4)).toBeUndefined();
   await schedule({ topic, id: 'keyed', key: 'a' });

@@ -1,4 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { partitionForKey } from '../../../../src/client/producer/partitioner.ts';
+import { topicByName } from '../../../../src/metadata/image.ts';
 import { grownWorld, KEYS, STRINGS } from '../../../support/grown-topic.ts';
 
 const ofTopic = { topics: ['t'], ...STRINGS };
@@ -90,6 +92,36 @@ test.each([undefined, 'g'])(
     expectOrder(seen);
   },
 );
+
+test('a batch that waits for its transaction while the topic grows is routed again', async () => {
+  const { client, admin, cluster, run, pass } = await grownWorld([1]);
+  for (const delayMs of [0, 2, 4, 6, 8, 10]) {
+    const topic = `after-${delayMs}`;
+    await run(admin.createTopic({ name: topic, partitionCount: 2 }));
+    await pass(200);
+    const producer = client.producer({ ...STRINGS, transactionalId: topic });
+    let isGrown = false;
+    const sending = (async () => {
+      while (!isGrown)
+        await producer.transaction((tx) =>
+          tx.sendBatch(KEYS.map((key) => ({ topic, key, value: '' }))),
+        );
+    })();
+    await pass(50 + delayMs);
+    await run(admin.createPartitions([{ name: topic, totalCount: 3 }]));
+    await pass(120);
+    isGrown = true;
+    await run(sending);
+    const { image } = cluster.servers.node(1).server.broker.services.replicas;
+    const [{ ends }] = topicByName(image, topic).growths;
+    const seen = await run(
+      Array.fromAsync(client.consumer({ ...STRINGS, topics: [topic], until: 'end' })),
+    );
+    const isMisplaced = ({ key, partition, offset }) =>
+      partition !== partitionForKey(key, offset < ends[partition] ? 2 : 3);
+    expect(seen.filter(isMisplaced)).toEqual([]);
+  }
+});
 
 test('aborted records and markers before a growth hold no reader up', async () => {
   const { client, admin, run, send, take, until, expectOrder, failure } = await grownWorld([2]);

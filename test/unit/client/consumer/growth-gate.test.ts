@@ -123,6 +123,21 @@ test('a batch that waits for its transaction while the topic grows is routed aga
   }
 });
 
+test('a producer that knows fewer partitions schedules a key for its new one', async () => {
+  const { client, newClient, run, pass } = await grownWorld([2]);
+  await run((await newClient()).admin().createPartitions([{ name: 't', totalCount: 3 }]));
+  await pass(1_000);
+  const producer = client.producer(STRINGS);
+  const records = KEYS.map((key) => ({ topic: 't', key, value: 'due', delayMs: 10 }));
+  await run(Promise.all(records.map((record) => producer.schedule(record))));
+  await pass(3_000);
+  const seen = await run(Array.fromAsync(client.consumer({ ...ofTopic, until: 'end' })));
+  const due = seen.filter(({ value }) => value === 'due');
+  expect(new Map(due.map(({ key, partition }) => [key, partition]))).toEqual(
+    new Map(KEYS.map((key) => [key, partitionForKey(key, 3)])),
+  );
+});
+
 test('aborted records and markers before a growth hold no reader up', async () => {
   const { client, admin, run, send, take, until, expectOrder, failure } = await grownWorld([2]);
   const producer = client.producer({ ...STRINGS, transactionalId: 'x' });

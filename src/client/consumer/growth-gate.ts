@@ -78,8 +78,10 @@ export class GrowthGate {
   wait(reader: PartitionReader): void {
     const { topic, generation } = reader;
     const ends = this.#growthAhead(reader) ?? [];
-    const line = { topic, ends, readers: new Map() };
-    this.#lines.getOrInsert(keyOf(topic, ends), line).readers.set(reader, generation);
+    const key = keyOf(topic, ends);
+    const line: Line = this.#lines.get(key) ?? { topic, ends, readers: new Map() };
+    line.readers.set(reader, generation);
+    this.#lines.set(key, line);
     if (this.#timer === undefined) this.#checkLater(0, this.#env.clock.monotonicMs());
   }
 

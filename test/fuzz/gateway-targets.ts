@@ -40,8 +40,9 @@ const records = [
 const { request } = recordMethods.send;
 const terms = {
   partitionCount: 3,
+  delayedCount: 3,
   keyless: 0,
-  producer: { id: 1, epoch: 0, baseSequence: 0 },
+  producerIn: () => ({ id: 1, epoch: 0, baseSequence: 0 }),
   batchBytes: 1_000_000,
   hasId: true,
   namePrefix: 'a',

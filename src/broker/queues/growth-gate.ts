@@ -84,7 +84,9 @@ export class GrowthGate {
   /** Undefined while they are unknown. The partitions of a broker share a recent answer. */
   #busyKeysBefore(ends: readonly number[]): Promise<BusyKeys> {
     const nowMs = this.#deps.clock.monotonicMs();
-    const ofQueue = answers.getOrInsertComputed(this.#owner.queue, () => new WeakMap());
+    const { queue } = this.#owner;
+    if (!answers.has(queue)) answers.set(queue, new WeakMap());
+    const ofQueue = answers.get(queue)!;
     const known = ofQueue.get(ends);
     if (known !== undefined && nowMs - known.askedMs < SHARED_MS) return known.keys;
     const keys = askBusyKeys(this.#owner, this.#deps, this.#partition.topicId, ends).then(

@@ -27,7 +27,7 @@ export interface GrowthEndsDeps {
  */
 export class GrowthEnds implements TopicListener {
   readonly #deps: GrowthEndsDeps;
-  readonly #grown = new Map<TopicId, TopicImage>();
+  readonly #grown = new Set<TopicId>();
   /** The topics that may lack a report. */
   readonly #due = new Set<TopicId>();
   readonly #stopped = new AbortController();
@@ -48,11 +48,12 @@ export class GrowthEnds implements TopicListener {
   follow(): void {
     const { image } = this.#deps.replicas;
     image.topics.forEachChange(this.#image.topics, (topicId, _, topic) => {
-      if (topic?.growths && topicState(topic) === 'live') this.#grown.set(topicId, topic);
+      if (topic?.growths && topicState(topic) === 'live') this.#grown.add(topicId);
       else this.#grown.delete(topicId);
     });
     this.#image = image;
-    for (const topicId of this.#grown.keys()) this.#due.add(topicId);
+    // A leadership can begin without a change of the metadata.
+    for (const topicId of this.#grown) this.#due.add(topicId);
     this.#task.start();
   }
 
@@ -63,8 +64,7 @@ export class GrowthEnds implements TopicListener {
   async #report(): Promise<void> {
     for (const topicId of [...this.#due]) {
       this.#due.delete(topicId);
-      const topic = this.#grown.get(topicId);
-      const ends = topic === undefined ? [] : this.#newsOf(topic);
+      const ends = this.#grown.has(topicId) ? this.#newsOf(this.#image.topics.get(topicId)!) : [];
       if (ends.length === 0 || this.#stopped.signal.aborted) continue;
       try {
         await this.#deps.controller.noteGrowthEnds({ topicId, ends });

@@ -167,8 +167,8 @@ export class ClusterMetadata {
     const known = this.#topics.get(name);
     const before = known?.partitions[partition];
     if (known === undefined || before === undefined) return false;
-    // A new epoch of the same leader may be that of a growth, which readers must learn with it.
-    if (leader.leaderEpoch <= before.leaderEpoch || leader.leaderId === before.leaderId)
+    // Any other new epoch may be that of a growth, which readers must learn with it.
+    if (leader.leaderEpoch !== before.leaderEpoch + 1 || leader.leaderId === before.leaderId)
       return false;
     if (this.#channels.channelOf(leader.leaderId) === undefined) return false;
     const partitions = known.partitions.with(partition, leader);

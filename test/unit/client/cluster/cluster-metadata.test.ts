@@ -87,16 +87,18 @@ test('a signal ends the wait', async () => {
   await expect(run(loading)).rejects.toThrow('enough');
 });
 
-test('what a broker says of a leader counts if it is newer and can be reached', async () => {
+test('what a broker says of a leader counts if it is the next one and can be reached', async () => {
   const { cluster, metadata, run } = await setUp();
   await cluster.addTopic('orders');
   await run(metadata.refresh('orders'));
   const learn = (leaderId: number, leaderEpoch: number) =>
     metadata.learnLeader('orders', 0, { leaderId, leaderEpoch });
   expect(learn(2, 0)).toBe(false);
-  expect(learn(7, 5)).toBe(false);
-  expect(learn(2, 5)).toBe(true);
-  expect(metadata.topic('orders')!.partitions[0]).toEqual({ leaderId: 2, leaderEpoch: 5 });
+  expect(learn(7, 1)).toBe(false);
+  // These may hide a growth.
+  expect([learn(1, 1), learn(2, 2)]).toEqual([false, false]);
+  expect(learn(2, 1)).toBe(true);
+  expect(metadata.topic('orders')!.partitions[0]).toEqual({ leaderId: 2, leaderEpoch: 1 });
   expect(metadata.learnLeader('other', 0, { leaderId: 2, leaderEpoch: 9 })).toBe(false);
 });
 
@@ -104,7 +106,7 @@ test('an answer that is older than what is known does not put the leader back', 
   const { cluster, metadata, run } = await setUp();
   await cluster.addTopic('orders');
   await run(metadata.refresh('orders'));
-  metadata.learnLeader('orders', 0, { leaderId: 2, leaderEpoch: 5 });
+  metadata.learnLeader('orders', 0, { leaderId: 2, leaderEpoch: 1 });
   await run(metadata.refresh('orders'));
   expect(metadata.topic('orders')!.partitions[0]!.leaderId).toBe(2);
   // A topic made anew begins with epoch 0 again.

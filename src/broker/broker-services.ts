@@ -294,6 +294,7 @@ export function makeServices(
   const produce = new Produce({
     clock,
     lookup,
+    replicas,
     budget: memory,
     meters: byPartition,
     gate,

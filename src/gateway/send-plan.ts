@@ -17,8 +17,6 @@ import { invalid } from './statuses.ts';
 /** With an id, only `nowMs` differs between the attempts of a request. */
 export interface SendTerms {
   readonly partitionCount: number;
-  /** The present number of partitions, for the delayed records. */
-  readonly delayedCount: number;
   /** The partition of the records without a key. */
   readonly keyless: number;
   /** The most bytes of a batch with several records. */
@@ -65,20 +63,20 @@ const MAX_BATCHES = 100;
 /** Checks the records, and turns them into the batches that each attempt sends alike. Pure. */
 export function planSend({ topic, records }: messages.SendRequest, terms: SendTerms): SendPlan {
   checkRecordCount(records);
-  const { keyless, nowMs } = terms;
+  const { partitionCount, keyless, nowMs } = terms;
   const byPartition = new Map<number, PlacedRecord[]>();
   const delayed: ScheduleEntry[] = [];
   const positions = records.map((record, index) => {
     const { key = null, value = null, delayMs, atMs, scheduleId } = record;
     const isDelayed = delayMs !== 0 || atMs !== 0 || scheduleId !== '';
-    const count = isDelayed ? terms.delayedCount : terms.partitionCount;
-    const { partition = key === null ? keyless : partitionForKey(key, count) } = record;
+    const { partition = key === null ? keyless : partitionForKey(key, partitionCount) } = record;
     const position = { partition, offset: -1 };
     if (isDelayed) {
       // Before any record of the request is stored.
       const mistake = secondsMistake('at_ms', atMs, nowMs);
       if (mistake !== undefined) throw invalid(mistake);
-      delayed.push(entryOf(record, partition, scheduleId || `${terms.namePrefix}.${index}`));
+      const fixed = key === null ? partition : record.partition;
+      delayed.push(entryOf(record, fixed, scheduleId || `${terms.namePrefix}.${index}`));
       return position;
     }
     const headers = record.headers.map(({ key, value = null }) => ({ key, value }));
@@ -105,7 +103,11 @@ export function checkRecordCount({ length }: readonly unknown[]): void {
     throw invalid(`the request has ${length} records; send at most ${MAX_RECORDS} at a time`);
 }
 
-function entryOf(record: messages.NewRecord, partition: number, id: string): ScheduleEntry {
+function entryOf(
+  record: messages.NewRecord,
+  partition: number | undefined,
+  id: string,
+): ScheduleEntry {
   if (record.timestampMs !== 0)
     throw invalid('a delayed record gets the time of its arrival; leave timestamp_ms out');
   const { key, value, headers } = record;

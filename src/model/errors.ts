@@ -177,6 +177,9 @@ export const UNFINISHED_JOBS: ProtocolError = {
   reason: 'unfinished-jobs',
 };
 
+/** A batch whose keys belong to other partitions by now. No attempt has stored it, and none will. */
+export const KEYS_MOVED: ProtocolError = { ...Errors.STALE_METADATA, reason: 'keys-moved' };
+
 /** A rehearsed call that has met no obstacle. */
 export const REHEARSAL_ENDED: ProtocolError = { ...Errors.POLICY_VIOLATION, reason: 'rehearsed' };
 

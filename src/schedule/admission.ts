@@ -45,6 +45,8 @@ export interface TargetTopic {
   /** See `prefixOf`. */
   readonly prefix: string;
   readonly partitionCount: number;
+  /** Whether new entries follow their keys to other partitions, which takes metadata.version 9. */
+  readonly followsKeys: boolean;
   readonly config: TopicLogConfig;
 }
 
@@ -124,11 +126,11 @@ export function admit(
   const { topic, now, full, spread } = known;
   const stale = checkTopic(request, topic) ?? checkPartitions(request, topic!);
   if (stale !== null) return { error: toErrorMessage(stale.error, stale.detail), refusals: [] };
-  const { prefix, topicId, partitionCount } = topic!;
+  const { prefix, topicId, partitionCount, followsKeys } = topic!;
   let { freeCapacity } = known;
   const records: StoredRecord[] = [];
   const refusals: ScheduleRefusal[] = [];
-  const targets: Target[] = [];
+  const targets: Record<'byKey' | 'fixed', Target[]> = { byKey: [], fixed: [] };
   const repeating = known.repeats && new RepeatAdmission(known.repeats, topic!, now);
   const writer = new ByteWriter(
     request.entries.reduce((sum, entry) => sum + scheduleEntryBytes(entry) + 32, 0),
@@ -146,12 +148,14 @@ export function admit(
       const partition =
         entry.partition ??
         (placed ? partitionForKey(placed, partitionCount) : spread % partitionCount);
-      targets[partition] ??= targetOf(topicId, partition);
+      const isByKey = followsKeys && key !== undefined && entry.partition === undefined;
+      const ofKind = isByKey ? targets.byKey : targets.fixed;
+      ofKind[partition] ??= targetOf(topicId, partition, isByKey);
       // The clock is rounded down, so up to a millisecond of it has passed already.
       const dueMs = Math.max(atMs, delayMs === 0 ? now.earliestMs : now.latestMs + delayMs + 1);
       const written = repeats(entry)
-        ? repeating!.write(writer, name, targets[partition], entry)
-        : writeEntry(writer, dueMs, targets[partition], entry);
+        ? repeating!.write(writer, name, ofKind[partition], entry)
+        : writeEntry(writer, dueMs, ofKind[partition], entry);
       if (written instanceof Uint8Array) {
         value = written;
         const grows = repeating?.grows(name, value) ?? true;

@@ -1,3 +1,4 @@
+import { partitionForKey } from '../codec/murmur2.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { MAX_ID_BYTES, MAX_LISTED } from '../rpc/api/schedule-service.ts';
 import type { ListedSchedule, ListSchedulesRequest } from '../rpc/generated/varve/v1/schedule.ts';
@@ -43,14 +44,20 @@ export function startOf({ cursor, limit, id }: ListSchedulesRequest): Cursor {
 }
 
 /** Decodes a schedule for a listing. The result keeps no view of the bytes. */
-export function listedOf(name: Uint8Array, entry: Uint8Array): ListedSchedule {
+export function listedOf(
+  name: Uint8Array,
+  entry: Uint8Array,
+  partitionCount: number,
+): ListedSchedule {
+  const { partition, isByKey } = placeOf(targetIn(entry));
   const reader = bodyReaderOf(entry);
   const [key, value] = [readNullable(reader), readNullable(reader)];
   return {
     id: idIn(name),
     dueMs: dueOf(entry),
     repeat: isRepeating(entry) ? repeatIn(entry) : undefined,
-    partition: placeOf(targetIn(entry)).partition,
+    partition: isByKey && key ? partitionForKey(key, partitionCount) : partition,
+    followsKey: isByKey,
     key: key && new Uint8Array(key.subarray(0, PREVIEW_BYTES)),
     keyBytes: key?.length ?? 0,
     value: value && new Uint8Array(value.subarray(0, PREVIEW_BYTES)),

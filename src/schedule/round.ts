@@ -7,13 +7,18 @@ import type { Repeats } from './repeats.ts';
 import {
   bytesOf,
   encodeOutbox,
+  entryName,
   hasKey,
+  type Outbox,
   outboxKey,
   placeOf,
+  presentPartition,
   RECORD_OVERHEAD_BYTES,
   repeatOf,
   type StoredRecord,
   type Target,
+  targetOf,
+  unpackOutbox,
   withTick,
   writeEntry,
 } from './stored-records.ts';
@@ -31,8 +36,11 @@ export const POSTPONE_MS: number = 5 * 60_000;
 /** What a shard knows when a round begins. */
 export interface RoundFacts {
   readonly nowMs: number;
-  /** No batch with this producer id and serial was ever sent. */
-  readonly producerId: number;
+  /**
+   * No batch with one of these ids and this serial was ever sent. The two targets of a partition do
+   * not wait for each other, so they would fence each other under one id.
+   */
+  readonly producerIds: { readonly fixed: number; readonly byKey: number };
   readonly serial: number;
   /** The targets that have taken their outbox. */
   readonly arrived: ReadonlySet<Target>;
@@ -124,7 +132,7 @@ export function planRound(window: Window, facts: RoundFacts): Round {
 function pack(
   round: Round,
   { target, topic, due }: { target: Target; topic: TargetTopic; due: Entry[] },
-  { nowMs, producerId, serial }: RoundFacts,
+  { nowMs, producerIds, serial }: RoundFacts,
   { repeats, ticks }: { repeats: Repeats; ticks: NextTicks },
 ): void {
   if (due[0]!.body === null) {
@@ -134,11 +142,19 @@ function pack(
     );
     return;
   }
+  const place = placeOf(target);
   const bodies: string[] = [];
   for (const entry of due) {
     const { key, body } = entry;
     if (body === null) break;
     const standing = repeats.get(key);
+    const partition = presentPartition(place, body, topic.partitionCount);
+    if (partition !== place.partition) {
+      const moved = targetOf(place.topicId, partition, true);
+      const value = writeEntry(new ByteWriter(), entry.dueMs, moved, body, standing?.rule);
+      round.records.push({ key: bytesOf(key), value });
+      continue;
+    }
     const next = standing && ticks.after(standing);
     // The settings of the topic may have changed since the record was scheduled, and this broker
     // may lack a time zone that another one has accepted.
@@ -158,6 +174,21 @@ function pack(
     round.records.push({ key: bytesOf(key), value });
   }
   if (bodies.length === 0) return;
-  const value = encodeOutbox({ dueMs: due[0]!.dueMs, producerId, serial }, bodies);
+  const routing = place.isByKey
+    ? { producerId: producerIds.byKey, partitionCount: topic.partitionCount }
+    : { producerId: producerIds.fixed, partitionCount: 0 };
+  const value = encodeOutbox({ dueMs: due[0]!.dueMs, serial, ...routing }, bodies);
   round.records.push({ key: outboxKey(target), value });
+}
+
+/**
+ * Replaces an outbox whose keys have moved by entries, which the next round routes anew. To be
+ * appended as one batch.
+ */
+export function reopenOutbox(target: Target, outbox: Outbox, prefix: string): StoredRecord[] {
+  const entries = unpackOutbox(outbox, placeOf(target).partition).map(({ id, ...body }) => ({
+    key: Buffer.from(entryName(prefix, id)),
+    value: writeEntry(new ByteWriter(), outbox.dueMs, target, body),
+  }));
+  return [{ key: outboxKey(target), value: null }, ...entries];
 }

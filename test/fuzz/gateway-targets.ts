@@ -40,7 +40,6 @@ const records = [
 const { request } = recordMethods.send;
 const terms = {
   partitionCount: 3,
-  delayedCount: 3,
   keyless: 0,
   producerIn: () => ({ id: 1, epoch: 0, baseSequence: 0 }),
   batchBytes: 1_000_000,

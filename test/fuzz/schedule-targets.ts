@@ -47,7 +47,7 @@ function deliver(records: readonly { key: Uint8Array; value: Uint8Array | null }
     for (const [offset, { key, value }] of records.entries()) window.offer(key, value, offset);
   planRound(window, {
     nowMs: 2 * NOW_MS,
-    producerId: 1,
+    producerIds: { fixed: 1, byKey: 2 },
     serial: 0,
     arrived: new Set(),
     isBusy: () => false,
@@ -87,7 +87,12 @@ export const scheduleTargets: readonly Target[] = [
     corpus: [
       writeEntry(new ByteWriter(), NOW_MS, target, body),
       writeEntry(new ByteWriter(), NOW_MS, target, tickBody(entry, NOW_MS, ''), '0 UTC 0 2 * * *'),
-      encodeOutbox({ dueMs: NOW_MS, producerId: 3, serial: 4 }, ['\x01\x02v\x00']),
+      writeEntry(new ByteWriter(), NOW_MS, targetOf(topicId, 1, true), body),
+      ...[0, 3].map((partitionCount) =>
+        encodeOutbox({ dueMs: NOW_MS, producerId: 3, serial: 4, partitionCount }, [
+          '\x01\x02v\x00',
+        ]),
+      ),
     ],
     run(value) {
       deliver(

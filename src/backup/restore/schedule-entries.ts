@@ -1,5 +1,4 @@
 import { hash } from 'node:crypto';
-import { ByteReader } from '../../codec/reader.ts';
 import { repeatDelayMs } from '../../rpc/api/schedule-service.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
 import {
@@ -13,8 +12,10 @@ import {
   prefixIn,
   readBody,
   repeatIn,
+  type Target,
   targetIn,
   tickIn,
+  unpackOutbox,
 } from '../../schedule/stored-records.ts';
 import type { TopicBackup } from '../manifest.ts';
 
@@ -35,26 +36,24 @@ export function waitingEntry(
   // An entry from before its topic was undeleted under another name may share its id with a later
   // one.
   const id = isKeyOf(topic, key) ? idIn(key) : `varve-restored-${hash('sha256', key)}`;
-  const entry = { id, atMs: dueOf(value), partition: placeOf(targetIn(value)).partition, ...body };
+  const entry = { id, atMs: dueOf(value), partition: fixedPartitionOf(targetIn(value)), ...body };
   if (!isRepeating(value)) return entry;
   const atMs = Math.max(tickIn(value), nextTickMs ?? 0);
   const repeat = repeatIn(value);
   return { ...entry, atMs, delayMs: repeatDelayMs(repeat), repeat };
 }
 
-/**
- * Turns the records of an outbox into entries with new ids. The original ids are free again, and
- * may name other records by now.
- */
-export function outboxEntries(outbox: Outbox, partition: number): ScheduleEntry[] {
-  const { dueMs, producerId, serial, count, records } = outbox;
-  const reader = new ByteReader(records);
-  return Array.from({ length: count }, (_, at) => {
-    const record = new ByteReader(reader.view(reader.varint()));
-    // The attributes, the time and the offset.
-    record.skip(2);
-    record.varint();
-    const id = `varve-restored-${partition}-${producerId}-${serial}-${at}`;
-    return { id, atMs: dueMs, partition, cancel: false, delayMs: 0, ...readBody(record) };
-  });
+/** Turns the records of an outbox into entries again. */
+export const outboxEntries = (outbox: Outbox, target: Target): ScheduleEntry[] =>
+  unpackOutbox(outbox, placeOf(target).partition).map((record) => ({
+    ...record,
+    atMs: outbox.dueMs,
+    partition: fixedPartitionOf(target),
+    cancel: false,
+    delayMs: 0,
+  }));
+
+function fixedPartitionOf(target: Target): number | undefined {
+  const { partition, isByKey } = placeOf(target);
+  return isByKey ? undefined : partition;
 }

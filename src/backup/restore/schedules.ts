@@ -8,6 +8,7 @@ import {
   isOutboxKey,
   isRepeating,
   placeOf,
+  presentTargetIn,
   type StoredRecord,
   targetIn,
   textOf,
@@ -124,7 +125,10 @@ export class WaitingRecords {
         if (!isOutbox && !isLive) continue;
         const target = isOutbox ? textOf(key, 1) : targetIn(value);
         const topic = this.#byId.get(placeOf(target).topicId);
-        if (topic === undefined || delivered.get(textOf(key))?.has(target)) continue;
+        if (topic === undefined) continue;
+        const targets = delivered.get(textOf(key));
+        if (targets?.has(target) || targets?.has(presentTargetIn(value, topic.histories.length)))
+          continue;
         const entries = isOutbox
           ? await this.#undelivered(target, value, isLive)
           : [waitingEntry(topic.backup, key, value, nextTicks.get(textOf(key)))];
@@ -149,7 +153,7 @@ export class WaitingRecords {
     const isMissing = isLive
       ? !(await deliveries.isBefore(outbox).catch(unlessNotKept))
       : await deliveries.isBehind(outbox);
-    return isMissing ? outboxEntries(outbox, placeOf(target).partition) : [];
+    return isMissing ? outboxEntries(outbox, target) : [];
   }
 
   async #liveIn(shard: Shard): Promise<LiveRecords> {

@@ -1,15 +1,15 @@
 import type { Clock } from '../../env/ports.ts';
-import type { Log } from '../../log/log.ts';
 import { checkWriter } from '../../log/write/allowed-writes.ts';
 import { checkLedBatches } from '../../log/write/append-check.ts';
-import { COORDINATOR_TOPICS } from '../../metadata/image.ts';
-import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
+import { COORDINATOR_TOPICS, topicByName } from '../../metadata/image.ts';
+import { ApiError, Errors, KEYS_MOVED, type ProtocolError } from '../../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, offsetAfter, partitionName } from '../../model/ids.ts';
 import type { Refusal, Refused } from '../../model/refusal.ts';
 import { REHEARSED } from '../../model/rehearsal.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import type { Partition, RequiredAcks } from '../../replication/partition.ts';
 import type { PartitionLookup } from '../../replication/partition-lookup.ts';
+import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type { RequestMemory } from '../../rpc/memory/request-memory.ts';
 import type { PartitionMeters } from '../monitoring/partition-meters.ts';
 import type { TransactionGate, TransactionTerms } from '../transactions/transaction-gate.ts';
@@ -28,7 +28,7 @@ export interface ProduceItem {
   /** 16 bytes, or empty for "whatever topic has that name". */
   readonly topicId: Uint8Array;
   readonly records: Uint8Array;
-  /** That by which the client has routed the keys; 0 for no check. */
+  /** That by which its writer has routed the keys; 0 for no check. */
   readonly partitionCount?: number;
 }
 
@@ -69,6 +69,7 @@ export interface ProduceOptions {
 export interface ProduceDeps {
   readonly clock: Clock;
   readonly lookup: PartitionLookup;
+  readonly replicas: Pick<ReplicaManager, 'image'>;
   readonly budget: RequestMemory;
   readonly meters: PartitionMeters;
   readonly gate: Pick<TransactionGate, 'admit'>;
@@ -98,8 +99,7 @@ interface Pending {
   /** The first batch's records as its conversion has decompressed them, so the log need not again. */
   content: Uint8Array | undefined;
   onFinished: Verdict['onFinished'];
-  /** The leader epoch in which the routing of its keys was checked, if it was. */
-  routedIn: number | undefined;
+  readonly partitionCount: number;
 }
 
 /**
@@ -167,7 +167,7 @@ export class Produce {
         takenBytes: 0,
         content: undefined,
         onFinished: undefined,
-        routedIn: undefined,
+        partitionCount: item.partitionCount ?? 0,
       });
     return request.response.promise;
   }
@@ -180,7 +180,6 @@ export class Produce {
   #process(item: ProduceItem, pending: Pending): void {
     const partition = this.#find(item, pending);
     if (partition === undefined) return;
-    if (item.partitionCount) pending.routedIn = partition.leaderEpoch;
     this.#convert(partition, item, pending, (records) =>
       this.#check(partition, records, pending, () =>
         this.#admit(partition, records, pending, (origin) =>
@@ -200,6 +199,9 @@ export class Produce {
     const found = this.#deps.lookup({ topic, partition, topicId, leaderEpoch: NO_LEADER_EPOCH });
     if (!('refusal' in found)) return found.partition;
     const { error, detail, leaderId, leaderEpoch } = found.refusal;
+    // Unlike an error about the leader, this one tells the writer that nothing was appended.
+    if (pending.partitionCount !== 0 && this.#countOf(topic, pending) !== pending.partitionCount)
+      return this.#refuse(pending, { error: Errors.STALE_METADATA, detail });
     return this.#finish(pending, { ...failedProduce(error, detail), leaderId, leaderEpoch });
   }
 
@@ -297,11 +299,7 @@ export class Produce {
       this.#refuse(pending, refusal ?? REHEARSED);
       return;
     }
-    const { routedIn = partition.leaderEpoch } = pending;
-    if (routedIn !== partition.leaderEpoch && !hasPassed(log, records)) {
-      this.#refuse(pending, MAY_HAVE_GROWN);
-      return;
-    }
+    if (pending.partitionCount !== 0 && !this.#checkRouting(partition, records, pending)) return;
     const acks = origin === 'transaction' ? 'all' : options.acks;
     const overtakes = this.#firstBatches.wouldOvertake(partition, pending.batchId);
     let outcome = overtakes ? OVERTAKES : partition.append(records, origin, acks, pending.content);
@@ -328,6 +326,29 @@ export class Produce {
     });
   }
 
+  /**
+   * Writers that disagree on the number of partitions would spread a key over two. A repeat is
+   * answered as usual. Another batch may be in the log of any replica that could still lead, so only
+   * a confirmed leader with enough replicas in sync says that it is stored nowhere.
+   */
+  #checkRouting(partition: Partition, records: Uint8Array, pending: Pending): boolean {
+    const count = this.#countOf(partition.topicPartition.topic, pending);
+    if (count === pending.partitionCount) return true;
+    const first = firstOfProducer(records);
+    if (first !== undefined && partition.log.hasPassed(first)) return true;
+    const detail = `the keys were routed by ${pending.partitionCount} partitions, and this broker knows ${count}`;
+    const refuse = (isFinal: boolean): void =>
+      this.#refuse(pending, { error: isFinal ? KEYS_MOVED : Errors.STALE_METADATA, detail });
+    if (count < pending.partitionCount || !partition.inSync?.hasMinInSync) refuse(false);
+    else partition.isConfirmedLeader().then(refuse, pending.request.response.reject);
+    return false;
+  }
+
+  /** The number of a topic's partitions; that of the writer if this broker knows none. */
+  #countOf(topic: string, { partitionCount }: Pending): number {
+    return topicByName(this.#deps.replicas.image, topic)?.partitions.length ?? partitionCount;
+  }
+
   #refuse(pending: Pending, refusal: Refusal, logStartOffset = -1): undefined {
     const { error, detail, invalidRecords } = refusal;
     return this.#finish(pending, {
@@ -346,17 +367,6 @@ export class Produce {
     request.results[index] = result;
     if (--request.unfinished === 0) request.response.resolve(request.results);
   }
-}
-
-const MAY_HAVE_GROWN: Refusal = {
-  error: Errors.STALE_METADATA,
-  detail: 'the topic may have got more partitions while the batch waited',
-};
-
-/** See `Log.hasPassed`. False for malformed records. */
-export function hasPassed(log: Log, records: Uint8Array): boolean {
-  const first = firstOfProducer(records);
-  return first !== undefined && log.hasPassed(first);
 }
 
 type Origin = 'client' | 'delivery' | 'transaction';

@@ -23,7 +23,7 @@ import {
   storedProducerId,
   type TargetTopic,
 } from '../../schedule/admission.ts';
-import { planRound, type Round } from '../../schedule/round.ts';
+import { planRound, type Round, type RoundFacts, reopenOutbox } from '../../schedule/round.ts';
 import type { Now } from '../../schedule/steady-clock.ts';
 import {
   bodyIn,
@@ -33,6 +33,7 @@ import {
   idIn,
   isRepeating,
   type Outbox,
+  placeOf,
   type StoredRecord,
   type Target,
   textOf,
@@ -110,7 +111,7 @@ export class ScheduleShard {
   #scanned: Window | null = null;
   #isRefilling = false;
   #isReadingBodies = false;
-  #producer: { readonly id: number; serial: number } | null = null;
+  #producer: { readonly ids: RoundFacts['producerIds']; serial: number } | null = null;
   /** The targets for which work is under way, and since when. */
   readonly #busy = new Map<Target, number>();
   /** The targets that have taken their outbox, until the log says so. */
@@ -355,7 +356,7 @@ export class ScheduleShard {
     }
     const round = planRound(window, {
       nowMs,
-      producerId: producer.id,
+      producerIds: producer.ids,
       serial: producer.serial,
       arrived: this.#arrived,
       isBusy: (target) => this.#busy.has(target) || targets.isRestoring(target),
@@ -413,10 +414,18 @@ export class ScheduleShard {
       throw new ApiError(Errors.OFFSET_OUT_OF_RANGE, `offset ${offset} is gone`);
     const outcome = await targets.deliver(target, outbox, this.#ending.signal);
     if (outcome === 'suspended') return;
+    if (outcome === 'moved') return this.#reopen(target, outbox);
     this.#arrived.add(target);
     meters[outcome].add(outbox.count);
     if (outcome === 'delivered')
       meters.lateness.observe(Math.max(0, now().earliestMs - outbox.dueMs) / 1000);
+  }
+
+  #reopen(target: Target, outbox: Outbox): void {
+    const topic = this.#deps.targets.byId(placeOf(target).topicId);
+    // The leadership may have ended during the delivery, or the topic may have been purged.
+    if (this.#window === null || typeof topic === 'string') return;
+    this.#log.append(reopenOutbox(target, outbox, topic.prefix), this.#window);
   }
 
   #readBodies(window: Window, unread: Round['unread']): void {
@@ -484,7 +493,9 @@ export class ScheduleShard {
   #renewProducer(): void {
     this.#producer = null;
     this.#keepTrying(async () => {
-      this.#producer = { id: await this.#deps.producerIds.next(), serial: 0 };
+      const { producerIds } = this.#deps;
+      const ids = { fixed: await producerIds.next(), byKey: await producerIds.next() };
+      this.#producer = { ids, serial: 0 };
     });
   }
 

@@ -77,7 +77,8 @@ export class ShardLister {
         await this.#read(page, at as Offset, 1, ({ key: name, value }, offset) => {
           const each = textOf(name);
           const isAhead = wanted.has(each) && offset === repeats.get(each)?.offset;
-          if (offset === at || isAhead) found.set(each, listedOf(name, value!));
+          if (offset === at || isAhead)
+            found.set(each, listedOf(name, value!, page.partitionCount));
         });
       }
       if (found.has(key)) page.schedules.push(found.get(key)!);
@@ -99,7 +100,7 @@ export class ShardLister {
       from = offset + 1;
       if (!hasPrefix(key, page.prefix) || !live.has(key, offset)) return;
       if (!isRepeating(value!) && placeOf(targetIn(value!)).topicId === topicId)
-        page.schedules.push(listedOf(key, value!));
+        page.schedules.push(listedOf(key, value!, page.partitionCount));
     };
     if (page.id !== '') {
       const key = keyOf(page, page.id);

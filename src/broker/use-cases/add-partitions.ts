@@ -27,7 +27,7 @@ export type Confirmed = 'all' | 'compaction';
 
 /**
  * Adds partitions, unless the keys that move would break compaction or the key order of a queue, or
- * have scheduled records.
+ * have scheduled records that would stay behind.
  *
  * @throws ApiError a retriable one if that is not known
  */
@@ -88,7 +88,7 @@ const orderedQueuesOf = ({ metadata }: Context, { name: topic }: TopicImage): st
 const isCompacted = ({ metadata, topicDefaults }: Context, { configs }: TopicImage): boolean =>
   logConfigOf(metadata.image, configs, topicDefaults).config.cleanupPolicy.includes('compact');
 
-/** A record gets its partition when it is scheduled. */
+/** A record keeps its partition if its client has chosen that, or it is from below level 9. */
 async function strandedSchedules(
   { metadata, schedules }: Context,
   { name: topic }: TopicImage,
@@ -101,12 +101,12 @@ async function strandedSchedules(
       .catch((error) => {
         throw error instanceof ApiError ? unknown(`${topic} has scheduled records`) : error;
       });
-    if (page.schedules.some(({ key }) => key)) break;
+    if (page.schedules.some(({ key, followsKey }) => key && !followsKey)) break;
     if (page.cursor === '') return [];
     ({ cursor } = page);
   }
   return [
-    'scheduled records with these keys would still arrive in the old ones; cancel them first, and schedule them again afterwards',
+    'scheduled records with these keys and a fixed partition would still arrive in the old ones; cancel them first, and schedule them again afterwards',
   ];
 }
 

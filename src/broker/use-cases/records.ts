@@ -2,11 +2,11 @@ import { producerCommand } from '../../access/wording.ts';
 import { checkRecordProtection } from '../../controller/topics/deletion-protection.ts';
 import { refuseNewProducer } from '../../log/derived/producers/producer-memory.ts';
 import { RemoteReadError } from '../../log/remote-logs.ts';
-import { liveTopic, metadataLevel, topicByName } from '../../metadata/image.ts';
+import { liveTopic, metadataLevel } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { GAP_CAUSES_LEVEL } from '../../model/features.ts';
 import { NO_LEADER_EPOCH, type ProducerId, type TopicId } from '../../model/ids.ts';
-import { type Refusal, refuse } from '../../model/refusal.ts';
+import type { Refusal } from '../../model/refusal.ts';
 import type { PartitionClaim } from '../../replication/partition-lookup.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import {
@@ -39,7 +39,6 @@ import {
 import { describeProducers, type ProducersResponse } from '../produce/describe-producers.ts';
 import {
   failedProduce,
-  hasPassed,
   type ProduceItem,
   type ProduceOptions,
   type ProduceResult,
@@ -264,26 +263,10 @@ function produceAllowed(
   );
   return allowedItems(
     items,
-    (item) => ofRights(item) ?? checkRouting(context, item),
+    ofRights,
     ({ error, detail }) => failedProduce(error, detail),
     (allowed) => context.produce.run(allowed, options, context.writePolicies(new Erasing(context))),
   );
-}
-
-/**
- * Producers that disagree on the number of partitions would spread a key over two. A repeat is
- * answered as usual, so the refusal also says that the batch is not stored.
- */
-function checkRouting(
-  { replicas }: Context,
-  { topic, partition, partitionCount, records }: ProduceItem,
-): Refusal | undefined {
-  const count = partitionCount && topicByName(replicas.image, topic)?.partitions.length;
-  if (!count || count === partitionCount) return undefined;
-  const replica = replicas.partition(topic, partition);
-  if (replica && hasPassed(replica.log, records)) return undefined;
-  const detail = `the keys were routed by ${partitionCount} partitions, and this broker knows ${count}`;
-  return refuse('STALE_METADATA', detail);
 }
 
 function startFetch(context: Context, source: FetchSource, terms: FetchTerms): FetchOnce {

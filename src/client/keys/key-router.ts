@@ -1,4 +1,5 @@
 import type { Timer } from '../../env/ports.ts';
+import { KEYS_MOVED } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
@@ -168,8 +169,8 @@ export class KeyRouter {
   }
 
   /** Whether a leader has refused the item because its topic has got more partitions. */
-  isMisrouted({ topic, partitionCount }: KeyItem, { code }: VarveError): boolean {
-    if (!partitionCount || code !== 'STALE_METADATA') return false;
+  isMisrouted({ topic, partitionCount }: KeyItem, { reason }: VarveError): boolean {
+    if (!partitionCount || reason !== KEYS_MOVED.reason) return false;
     return partitionCount < (this.#metadata.topic(topic)?.partitions.length ?? 0);
   }
 

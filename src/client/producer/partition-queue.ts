@@ -1,4 +1,5 @@
 import { assert } from '../../model/assert.ts';
+import { KEYS_MOVED } from '../../model/errors.ts';
 import { VarveError } from '../errors.ts';
 import type { ProduceReaction } from './produce-reactions.ts';
 import {
@@ -250,6 +251,9 @@ export class PartitionQueue {
   refused(batch: ProducerBatch, refusal: Refusal): void {
     if (!this.#landed(batch)) return;
     batch.mayBeStored ||= refusal.mayBeStored;
+    // No batch is stored after a gap, so the later ones are out of doubt, too.
+    if (refusal.error.reason === KEYS_MOVED.reason)
+      for (const each of this.#sent.slice(this.#sent.indexOf(batch))) each.mayBeStored = false;
     this.#lastError = refusal.error;
     // Splitting takes many responses, and none of them means that the broker is in trouble.
     if (refusal.reaction !== 'split') this.#attempts++;
@@ -320,9 +324,9 @@ export class PartitionQueue {
     this.#pending = 'nothing';
   }
 
-  /** Whether this batch, or one with a later sequence, may be stored. */
-  mayHaveStoredFrom({ ordinal }: ProducerBatch): boolean {
-    return this.#sent.some((each) => each.mayBeStored && each.ordinal >= ordinal);
+  /** Whether this batch has routed keys, or follows an unsettled one that has. */
+  hasRoutedKeysUpTo({ ordinal }: ProducerBatch): boolean {
+    return this.#sent.some((each) => each.hasRoutedKeys && each.ordinal <= ordinal);
   }
 
   /**

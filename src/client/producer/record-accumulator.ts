@@ -205,12 +205,11 @@ export class RecordAccumulator {
 
   /**
    * The number of partitions that the leader has to find, so that all producers agree on the
-   * partition of a key. 0 if the batch has to be stored where it is.
+   * partition of a key. 0 if the batch may be stored where it is, whatever that number.
    */
   countToCheck(queue: PartitionQueue, batch: ProducerBatch): number {
-    const topic = this.#topics.get(queue.topic)!;
-    const isFree = batch.hasRoutedKeys && (isAnew(topic) || !queue.mayHaveStoredFrom(batch));
-    return isFree ? topic.routedBy.partitions.length : 0;
+    const { routedBy } = this.#topics.get(queue.topic)!;
+    return queue.hasRoutedKeysUpTo(batch) ? routedBy.partitions.length : 0;
   }
 
   /** Hands back the records that were routed by an outdated number of partitions. */

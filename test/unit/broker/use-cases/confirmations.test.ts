@@ -115,20 +115,24 @@ test('keys do not move away from their values in a compacted topic', async () =>
 test.each([
   ['c', { delayMs: 60_000 }],
   ['t', { everyMs: 60_000 }],
-])('keys do not move away from the records that are scheduled for %s', async (topic, when) => {
-  const world = await queueWorld({ order: 'key' }, { nodes: 3 });
-  const { client, admin, run } = world;
-  await run(admin.createTopic({ name: 'c', configs: { 'cleanup.policy': 'compact' } }));
-  await run(admin.createTopic({ name: 'plain' }));
-  const schedule = (record) => run(client.producer().schedule({ value: '1', ...when, ...record }));
-  await schedule({ topic: 'plain', id: 'keyed', key: 'a' });
-  expect((await grow(world, 'plain', 5)).message).toContain('scheduled records with these keys');
-  if (topic === 't') await schedule({ topic, id: 'keyless' });
-  expect(await grow(world, topic, 4)).toBeUndefined();
-  await schedule({ topic, id: 'keyed', key: 'a' });
-  expect(await grow(world, topic, 5)).toMatchObject(refusal('scheduled records'));
-  expect(await grow(world, topic, 5, FORCE)).toBeUndefined();
-});
+])(
+  'keys do not move away from the records that are scheduled for a partition of %s',
+  async (topic, when) => {
+    const world = await queueWorld({ order: 'key' }, { nodes: 3 });
+    const { client, admin, run } = world;
+    await run(admin.createTopic({ name: 'c', configs: { 'cleanup.policy': 'compact' } }));
+    await run(admin.createTopic({ name: 'plain' }));
+    const schedule = (record) =>
+      run(client.producer().schedule({ value: '1', ...when, ...record }));
+    await schedule({ topic: 'plain', id: 'keyed', key: 'a', partition: 0 });
+    expect((await grow(world, 'plain', 5)).message).toContain('scheduled records with these keys');
+    if (topic === 't') await schedule({ topic, id: 'keyless' });
+    expect(await grow(world, topic, 4)).toBeUndefined();
+    await schedule({ topic, id: 'keyed', key: 'a', partition: 0 });
+    expect(await grow(world, topic, 5)).toMatchObject(refusal('scheduled records'));
+    expect(await grow(world, topic, 5, FORCE)).toBeUndefined();
+  },
+);
 
 test.each(['createEventStore', 'createTable'])(
   '%s does not replace a history that can be undeleted',

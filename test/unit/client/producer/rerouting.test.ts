@@ -119,6 +119,18 @@ test('a batch whose response was lost is not stored a second time elsewhere', as
   expect(await stored()).toEqual(expected(1, '1'));
 });
 
+test('batches that were lost on their way follow their keys', async () => {
+  const { producer, grow, run, stored, wire, pass } = await used();
+  wire.onProduce = () => 'drop before';
+  const sent = [producer.sendBatch(recordsOf('1'))];
+  await pass(100);
+  sent.push(producer.send({ topic: 'u', value: 'no key' }), producer.sendBatch(recordsOf('2')));
+  await grow(6);
+  wire.onProduce = () => 'answer';
+  await run(Promise.all(sent));
+  expect(await stored()).toEqual(expected(6, '12'));
+});
+
 test('a batch whose response was lost is not stored a second time in a topic made again', async () => {
   const { producer, remake, run, wire, pass, failure, stored } = await used(2);
   let old: Uint8Array | undefined;

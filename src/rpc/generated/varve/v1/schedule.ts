@@ -69,6 +69,7 @@ export interface ListedSchedule {
   readonly keyBytes: number;
   readonly value?: Uint8Array | undefined;
   readonly valueBytes: number;
+  readonly followsKey: boolean;
 }
 
 export interface ScheduleService {

@@ -22,6 +22,7 @@ export interface DeliverScheduledRequest {
   readonly serial: number;
   readonly count: number;
   readonly records: Uint8Array;
+  readonly partitionCount: number;
 }
 
 export interface DeliverScheduledResponse {
@@ -36,6 +37,7 @@ export interface ListScheduledRequest {
   readonly id: string;
   readonly limit: number;
   readonly maxBytes: number;
+  readonly partitionCount: number;
 }
 
 export interface ListScheduledResponse {

@@ -1,3 +1,4 @@
+import { makeRoom } from './garbage.ts';
 import { CorruptError } from './reader.ts';
 
 /** The decompressed data exceed the reader's limit. The input may still be sound. */
@@ -18,16 +19,11 @@ export const LARGE_OUTPUT_BYTES: number = 16 * 1024 * 1024;
 /** A reader may allow any size. */
 const MOST_RESERVED_BYTES = 128 * 1024 * 1024;
 
-/**
- * Told before such a buffer is made, and after any output of a megabyte, so that a process can free
- * dead ones. One turn of the event loop may make more of them than its memory holds.
- */
-export const largeOutputs: Set<(when: 'before' | 'after') => void> = new Set();
-
 /** The size of the buffer for a large output, which the caller makes next. */
 export function reserveLargeOutput(maxBytes: number): number {
-  for (const listener of largeOutputs) listener('before');
-  return Math.min(maxBytes, MOST_RESERVED_BYTES);
+  const bytes = Math.min(maxBytes, MOST_RESERVED_BYTES);
+  makeRoom(bytes);
+  return bytes;
 }
 
 /** Up to this size a loop over words is faster than a call that copies them. */

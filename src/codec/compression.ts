@@ -3,9 +3,9 @@ import zlib from 'node:zlib';
 import {
   DecompressedTooLargeError,
   LARGE_OUTPUT_BYTES,
-  largeOutputs,
   reserveLargeOutput,
 } from './bounded-output.ts';
+import { makeRoom, noteGarbage } from './garbage.ts';
 import { decodeLz4Frame } from './lz4-frame.ts';
 import { CorruptError } from './reader.ts';
 import { decodeSnappy, encodeXerialSnappy } from './snappy.ts';
@@ -68,10 +68,15 @@ export function compress(type: Compression, bytes: Uint8Array): Uint8Array {
  * header claims.
  */
 export function decompress(type: number, bytes: Uint8Array, maxBytes: number): Uint8Array {
-  const content = decode(type, bytes, maxBytes);
-  if (content !== bytes && content.length >= 1024 * 1024)
-    for (const listener of largeOutputs) listener('after');
-  return content;
+  makeRoom();
+  try {
+    const content = decode(type, bytes, maxBytes);
+    if (content !== bytes) noteGarbage(content.length);
+    return content;
+  } catch (error) {
+    noteGarbage(maxBytes);
+    throw error;
+  }
 }
 
 function decode(type: number, bytes: Uint8Array, maxBytes: number): Uint8Array {

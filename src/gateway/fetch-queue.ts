@@ -4,7 +4,7 @@ import type { FetchedBatch } from '../client/consumer/lane.ts';
 import type { PartitionReader, ReaderLink } from '../client/consumer/partition-reader.ts';
 import type { Timer, Timers } from '../env/ports.ts';
 import type { FetchedPartition } from '../rpc/api/log-messages.ts';
-import { type NeedsPermit, type Permit, SMALL_RESPONSE_BYTES } from './large-responses.ts';
+import { type NeedsPermit, type ResponsePermit, SMALL_RESPONSE_BYTES } from './response-permit.ts';
 
 /** The most that a request brings, unless one batch is larger. */
 const READ_BYTES = 512 * 1024;
@@ -123,7 +123,7 @@ export class FetchQueue implements FetchControl {
   }
 
   /** Requests about `limit` records of the oldest announcement, unless a response is due. */
-  requestNext(permit: Permit, limit: number): NeedsPermit | undefined {
+  requestNext(permit: ResponsePermit, limit: number): NeedsPermit | undefined {
     if (this.#awaited !== undefined) return undefined;
     this.#resume();
     for (const [nodeId, { connection, reader, link, bytes }] of this.#announcements) {

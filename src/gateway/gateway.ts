@@ -17,9 +17,9 @@ import { Clients } from './clients.ts';
 import type { GatewayConfig } from './gateway-config.ts';
 import { groupOf } from './group-source.ts';
 import { append, readKey } from './keys.ts';
-import { LargeResponses } from './large-responses.ts';
 import { Members } from './members.ts';
 import { queueOf } from './queue-source.ts';
+import { ResponsePermit } from './response-permit.ts';
 import { RunningWrites } from './running-writes.ts';
 import { Sends } from './send.ts';
 import { Sessions } from './sessions.ts';
@@ -60,14 +60,13 @@ export class Gateway {
   readonly #reads: TopicReads;
   readonly #members: Members;
   readonly #writes: RunningWrites;
-  readonly #responses: LargeResponses;
+  readonly #stopped = new AbortController();
   readonly #forwards = new Set<{ close(): Promise<void> }>();
   #isClosed = false;
 
   constructor({ memoryBytes }: GatewayConfig, node: GatewayNode) {
     this.#node = node;
     this.#writes = new RunningWrites(node.memory);
-    this.#responses = new LargeResponses(node.memory);
     this.#clients = new Clients(node, this.#writes, TIMEOUT_MS);
     this.#sessions = new Sessions(memoryBytes, node.env.random, () => this.#reads.dropIdle());
     this.#reads = new TopicReads(this.#sessions);
@@ -119,7 +118,7 @@ export class Gateway {
     this.#isClosed = true;
     this.#sessions.close();
     this.#reads.close();
-    this.#responses.close();
+    this.#stopped.abort(new ApiError(Errors.BROKER_STOPPING));
     for (const route of this.#forwards) void route.close();
     await this.#clients.close(late.signal);
     timer.cancel();
@@ -149,7 +148,8 @@ export class Gateway {
     serve: (call: ReadCall, request: Request, cursor: Cursor | undefined) => Promise<Response>,
   ): Handler<Request> {
     return async (request, caller, bytes, context) => {
-      const permit = this.#responses.permitOf(caller, topicOf(request));
+      const { memory } = this.#node;
+      const permit = new ResponsePermit(memory, caller, topicOf(request), this.#stopped.signal);
       const read = this.#handler(
         method,
         (call, _, cursor) => serve({ ...call, permit }, request, cursor),
@@ -161,7 +161,7 @@ export class Gateway {
           const response = encode();
           permit.leave(response.length);
           if (context.whenLeft === undefined) permit.end();
-          else context.whenLeft(permit.end);
+          else context.whenLeft(() => permit.end());
           return response;
         };
       } catch (error) {

@@ -8,10 +8,10 @@ import type { ConsumeRequest, Record } from '../rpc/generated/varve/records/v1/r
 import type { Logger } from '../telemetry/logger.ts';
 import { type Call, demandOn } from './call.ts';
 import { CREDIT_BYTES } from './fetch-queue.ts';
-import type { NeedsPermit, Permit } from './large-responses.ts';
 import type { Ending, Source } from './member.ts';
 import type { Subject } from './members.ts';
 import { RecordCache, USUAL_LIMIT } from './records.ts';
+import type { NeedsPermit, ResponsePermit } from './response-permit.ts';
 import { invalid } from './statuses.ts';
 
 const MAX_TOPICS = 1_000;
@@ -99,7 +99,7 @@ class GroupSource implements Source {
     return this.#inHand.some(({ held }) => held.isLost);
   }
 
-  take(limit: number, permit: Permit): Record[] | NeedsPermit {
+  take(limit: number, permit: ResponsePermit): Record[] | NeedsPermit {
     this.#driver.throwIfFailed();
     const { state } = this.#driver;
     const records = limit === 0 ? [] : this.#records.take(limit, permit);

@@ -22,8 +22,8 @@ import {
   topicOf,
   writeLimits,
 } from './call.ts';
-import { SMALL_RESPONSE_BYTES } from './large-responses.ts';
 import { USUAL_LIMIT } from './records.ts';
+import { SMALL_RESPONSE_BYTES } from './response-permit.ts';
 import { invalid, recreated } from './statuses.ts';
 import { hashOf, keyCursor } from './tokens.ts';
 

@@ -2,8 +2,8 @@ import type { Timer } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { FailedJob, Record } from '../rpc/generated/varve/records/v1/records.ts';
 import { type Call, type GatewayNode, type ReadCall, TIMEOUT_MS } from './call.ts';
-import type { NeedsPermit, Permit } from './large-responses.ts';
 import { LongPolls } from './long-polls.ts';
+import type { NeedsPermit, ResponsePermit } from './response-permit.ts';
 import type { Session } from './sessions.ts';
 import { invalid } from './statuses.ts';
 
@@ -22,7 +22,7 @@ export interface Source {
   /** Has the leaders keep the records of `locks` for the caller, also after `close`. */
   reserve?(leaseMs: number): void;
   /** The records that are at hand. Without any, the source tries to get `limit` until `rest`. */
-  take(limit: number, permit: Permit): Record[] | NeedsPermit;
+  take(limit: number, permit: ResponsePermit): Record[] | NeedsPermit;
   /** Resolves when `take` may have records. */
   changed(): Promise<unknown>;
   /** No call waits any more. */
@@ -277,7 +277,7 @@ export class Member implements Session {
       if (this.#unfinished > 0)
         return { records: this.#kept, serial: this.#serial, locks: this.#source.locks };
       const nowMs = clock.monotonicMs();
-      if (permit.isTaken() || this.#source.isRefetching) dueMs ??= nowMs + DUE_MS;
+      if (permit.isTaken || this.#source.isRefetching) dueMs ??= nowMs + DUE_MS;
       const endMs = Math.max(untilMs, dueMs ?? untilMs);
       const leftMs = this.#source.isPlaced ? endMs - nowMs : TIMEOUT_MS;
       if (leftMs <= 0) return { records: [], serial };
@@ -287,7 +287,7 @@ export class Member implements Session {
     }
   }
 
-  async #queue({ neededBytes }: NeedsPermit, permit: Permit): Promise<void> {
+  async #queue({ neededBytes }: NeedsPermit, permit: ResponsePermit): Promise<void> {
     const { signal } = this.#queueing;
     this.#queuedCalls++;
     this.#options.onResize();
@@ -307,7 +307,7 @@ export class Member implements Session {
     this.#queueing = new AbortController();
   }
 
-  #take(limit: number, permit: Permit): NeedsPermit | undefined {
+  #take(limit: number, permit: ResponsePermit): NeedsPermit | undefined {
     let taken: Record[] | NeedsPermit;
     try {
       taken = this.#source.take(Math.min(limit, this.#window), permit);

@@ -8,7 +8,7 @@ import type { Timers } from '../env/ports.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
 import type { Record } from '../rpc/generated/varve/records/v1/records.ts';
 import { FetchQueue, type FirstFetch } from './fetch-queue.ts';
-import type { NeedsPermit, Permit } from './large-responses.ts';
+import type { NeedsPermit, ResponsePermit } from './response-permit.ts';
 
 export const USUAL_LIMIT = 500;
 /** A response ends with the record that passes this size. gRPC's clients take 4 MiB by default. */
@@ -34,7 +34,7 @@ export class RecordCache {
   #puller: RecordPuller<Uint8Array, Uint8Array> | undefined;
   #failure: Failure | undefined;
   /** The permit of the call that takes records. */
-  #permit: Permit | undefined;
+  #permit: ResponsePermit | undefined;
   /** The next batch, while it waits for a permit. */
   #next: FetchedBatch | undefined;
   /** The memory that the last response and the rest of its batch keep. */
@@ -59,7 +59,7 @@ export class RecordCache {
   }
 
   /** The next records, or none until `changed`. An error is thrown after the records before it. */
-  take(limit: number, permit: Permit): Record[] | NeedsPermit {
+  take(limit: number, permit: ResponsePermit): Record[] | NeedsPermit {
     const { queue } = this;
     // Small writes may keep the cache from ever being empty, so a request does not wait for that.
     const needs = queue.isConsumed ? queue.requestNext(permit, limit) : undefined;

@@ -1,7 +1,7 @@
 import type { Random } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { MemoryPool } from '../model/memory-pool.ts';
-import { SMALL_RESPONSE_BYTES } from './large-responses.ts';
+import { SMALL_RESPONSE_BYTES } from './response-permit.ts';
 
 /** What a node keeps for a caller between its calls: a reader, a group member or a worker. */
 export interface Session {

@@ -7,9 +7,9 @@ import type { TopicPartition } from '../model/ids.ts';
 import type { Record } from '../rpc/generated/varve/records/v1/records.ts';
 import { type Call, type ReadCall, TIMEOUT_MS } from './call.ts';
 import { CREDIT_BYTES } from './fetch-queue.ts';
-import type { NeedsPermit } from './large-responses.ts';
 import { LongPolls } from './long-polls.ts';
 import { RecordCache } from './records.ts';
+import type { NeedsPermit } from './response-permit.ts';
 import type { Session } from './sessions.ts';
 import { loggerInto } from './warnings.ts';
 

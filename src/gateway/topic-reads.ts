@@ -25,9 +25,9 @@ import {
   TIMEOUT_MS,
   topicOf,
 } from './call.ts';
-import type { NeedsPermit } from './large-responses.ts';
 import { type SeenTo, seenAfter } from './read-tombstones.ts';
 import { USUAL_LIMIT } from './records.ts';
+import type { NeedsPermit } from './response-permit.ts';
 import type { Sessions } from './sessions.ts';
 import { invalid, recreated } from './statuses.ts';
 import { hashOf, type TopicCursor, writeTopicCursor } from './tokens.ts';

@@ -118,9 +118,9 @@ export class MemoryPool<Holder> {
     }
   }
 
-  /** All holders: those of the largest owner first, and of one owner the oldest first. */
-  evictionOrder(): IteratorObject<Holder, void> {
-    return holdersOf(this.#root);
+  /** All holders: those of the largest owner first, and among equals the oldest or the newest. */
+  evictionOrder(first: 'oldest' | 'newest' = 'oldest'): IteratorObject<Holder, void> {
+    return holdersOf(this.#root, first === 'newest');
   }
 
   #accountOf(owner: MemoryOwner): Account<Holder> | undefined {
@@ -134,8 +134,12 @@ function newAccount<Holder>(name: string, parent: Account<Holder> | undefined): 
   return { name, parent, children: new Map(), holders: new Map(), bytes: 0 };
 }
 
-function* holdersOf<Holder>({ holders, children }: Account<Holder>): Generator<Holder, void> {
-  yield* holders.keys();
-  for (const child of [...children.values()].sort((a, b) => b.bytes - a.bytes))
-    yield* holdersOf(child);
+function* holdersOf<Holder>(
+  account: Account<Holder>,
+  isReversed: boolean,
+): Generator<Holder, void> {
+  const ordered = <T>(all: Iterable<T>): Iterable<T> => (isReversed ? [...all].reverse() : all);
+  yield* ordered(account.holders.keys());
+  for (const child of [...ordered(account.children.values())].sort((a, b) => b.bytes - a.bytes))
+    yield* holdersOf(child, isReversed);
 }

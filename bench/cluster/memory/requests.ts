@@ -19,8 +19,6 @@ import { type LoneRun, secondsSince, stateOf } from './lone-node.ts';
 const MIB = 1024 ** 2;
 const PORTS = { kafka: 9094, http: 9096 };
 const PHASE_MS = 20_000;
-/** Between two steps of a client. */
-const PAUSE_MS = 3_000;
 const LARGE = randomBytes(900_000);
 const READ_PATH = '/varve.records.v1.RecordService/Read';
 
@@ -135,7 +133,7 @@ class Crowd {
       const counts = new Map<string, number>();
       this.#outcomes.set(name, counts);
       const repeat = async (at: number): Promise<void> => {
-        for (; !this.isOver; await sleep(PAUSE_MS)) {
+        for (; !this.isOver; await sleep(0)) {
           const outcome = `${await step(at).catch((error) => error.code ?? error.name)}`;
           counts.set(outcome, 1 + (counts.get(outcome) ?? 0));
         }

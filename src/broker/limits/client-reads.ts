@@ -1,18 +1,16 @@
-import { Semaphore } from '../../env/concurrency.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
 import type { RequestMemory } from '../../rpc/memory/request-memory.ts';
 
 const MIN_READS = 4;
-/** The waiting requests themselves may be what fills the memory. */
-const MAX_WAIT_MS = 1_000;
 
 /**
  * Lets one kind of read for clients take turns on a node. A response counts in the memory of requests
  * only once it is sent, so many clients that read at once would make responses without limit.
  */
 export class ClientReads {
-  readonly #permits: Semaphore;
+  readonly #most: number;
+  #running = 0;
   readonly #memory: RequestMemory;
   /** Reads from a cache would otherwise follow each other without a turn of the event loop. */
   readonly #slices: TimeSlices;
@@ -23,22 +21,27 @@ export class ClientReads {
     memory: RequestMemory,
     { clock, timers }: { readonly clock: Clock; readonly timers: Timers },
   ) {
-    this.#permits = new Semaphore(
-      Math.max(MIN_READS, Math.floor(memory.runningBytes / usualBytes)),
-    );
+    this.#most = Math.max(MIN_READS, Math.floor(memory.runningBytes / usualBytes));
     this.#memory = memory;
     this.#slices = new TimeSlices(clock, timers);
   }
 
-  /** Also waits a while for unsent responses that fill the memory. */
-  run<T>(read: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+  /** While the memory is full, one runs at a time. The waiting requests may be what fills it. */
+  async run<T>(read: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     const memory = this.#memory;
-    const tryBegin = (): boolean => memory.activeBytes <= memory.runningBytes;
-    return this.#permits.run(async () => {
-      if (!tryBegin())
-        await new Promise((proceed) => memory.wait({ maxMs: MAX_WAIT_MS, tryBegin, proceed }));
+    let hasBegun = false;
+    const tryBegin = (): boolean => {
+      hasBegun = this.#running < (memory.activeBytes > memory.runningBytes ? 1 : this.#most);
+      if (hasBegun) this.#running++;
+      return hasBegun;
+    };
+    try {
+      if (!tryBegin()) await memory.until({ key: this, tryBegin }, signal);
       return await this.#slices.run(read);
-    }, signal);
+    } finally {
+      if (hasBegun) this.#running--;
+      memory.serve();
+    }
   }
 
   /** Like `run`. The turn lasts until the result is called. */

@@ -1,35 +1,42 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { largeOutputs } from '../../codec/bounded-output.ts';
+import { garbageWatchers } from '../../codec/garbage.ts';
 import type { Timers } from '../../env/ports.ts';
 
 const MIB = 1024 ** 2;
-/** V8 lets dead buffers take up to about this much before it frees them. */
-const GARBAGE_BYTES = 160 * MIB;
-/** Near the limit, buffers may grow by so much before a quick collection, and before a full one. */
+/**
+ * So near its limit, a process is guarded. V8 lets dead buffers take about 160 MiB. What malloc has
+ * once given to buffers it mostly keeps, so the heap needs room of its own to grow after that.
+ */
+const NEAR_BYTES = 256 * MIB;
+/** Buffers may then grow by so much before a quick collection, and before a full one. */
 const YOUNG_BYTES = 12 * MIB;
 const OLD_BYTES = 32 * MIB;
 /** No process fills its memory faster. */
 const BYTES_PER_MS = MIB;
 const WAIT_MS = { least: 10, most: 1000 };
 
-export type Collection = 'minor' | 'major';
+type Collection = 'minor' | 'major';
 
 /**
- * The result takes the bytes of all buffers at each look near the limit, and says what to collect.
- * Buffers are freed in the background, so a collection shows only at the next look.
+ * The result collects if the buffers, with those that are to come, have grown too much since they
+ * were least. A full collection follows only if a quick one has not helped.
  */
-export function garbagePolicy(): (bufferBytes: number) => Collection | undefined {
-  /** The least since the last collection of each kind. */
+export function garbagePolicy(
+  bufferBytes: () => number,
+  collect: (type: Collection) => void,
+): (comingBytes: number) => void {
   const least = { minor: 0, major: 0 };
-  return (bufferBytes) => {
-    least.minor = Math.min(least.minor, bufferBytes);
-    least.major = Math.min(least.major, bufferBytes);
-    const isFull = bufferBytes - least.major > OLD_BYTES;
-    if (!isFull && bufferBytes - least.minor <= YOUNG_BYTES) return undefined;
-    least.minor = bufferBytes;
-    if (isFull) least.major = bufferBytes;
-    return isFull ? 'major' : 'minor';
+  const keepWithin = (type: Collection, growthBytes: number): void => {
+    const bytes = bufferBytes();
+    least[type] = Math.min(least[type], bytes);
+    if (bytes - least[type] <= growthBytes) return;
+    collect(type);
+    least[type] = bufferBytes();
+  };
+  return (comingBytes) => {
+    keepWithin('minor', YOUNG_BYTES - comingBytes);
+    keepWithin('major', OLD_BYTES - comingBytes);
   };
 }
 
@@ -38,26 +45,20 @@ export function garbagePolicy(): (bufferBytes: number) => Collection | undefined
  * its heap. So a node that fits would be killed for its garbage, where it can spend CPU instead.
  */
 export function guardAgainstGarbage(timers: Timers, limitBytes: number): void {
-  const collectionFor = garbagePolicy();
   let gc: ((options: { type: Collection }) => void) | undefined;
-  const collect = (type: Collection | undefined): void => {
-    if (type === undefined) return;
+  const collect = (type: Collection): void => {
     gc ??= exposedGc();
     gc({ type });
   };
-  const room = (): number => limitBytes - GARBAGE_BYTES - process.memoryUsage.rss();
-  const check = (): number => {
-    const roomBytes = room();
-    if (roomBytes < 0) collect(collectionFor(getHeapStatistics().external_memory));
-    return roomBytes;
+  const collectIfGrown = garbagePolicy(() => getHeapStatistics().external_memory, collect);
+  let roomBytes = 0;
+  const check = (comingBytes: number): void => {
+    if (roomBytes < comingBytes) collectIfGrown(comingBytes);
   };
-  largeOutputs.add((when) => {
-    if (when === 'after') check();
-    // Buffers are freed in the background, which the second collection waits for.
-    else if (room() < GARBAGE_BYTES) for (const type of ['major', 'minor'] as const) collect(type);
-  });
+  garbageWatchers.add(check);
   const look = (): void => {
-    const roomBytes = check();
+    roomBytes = limitBytes - NEAR_BYTES - process.memoryUsage.rss();
+    check(0);
     const waitMs = Math.min(WAIT_MS.most, Math.max(WAIT_MS.least, roomBytes / BYTES_PER_MS));
     timers.after(Math.ceil(waitMs), look).unref();
   };
@@ -65,6 +66,7 @@ export function guardAgainstGarbage(timers: Timers, limitBytes: number): void {
 }
 
 function exposedGc(): (options: { type: Collection }) => void {
-  setFlagsFromString('--expose-gc');
+  // Otherwise another thread frees the buffers, and on a busy machine it falls far behind.
+  setFlagsFromString('--expose-gc --no-concurrent-array-buffer-sweeping');
   return runInNewContext('gc');
 }

@@ -14,18 +14,26 @@ export class MemoryPermit {
   isTaken = false;
   readonly owner: MemoryOwner;
   readonly pool: MemoryPool<object>;
-  readonly #memory: RequestMemory;
+  protected readonly memory: RequestMemory;
   #timer: Timer | undefined;
 
   constructor(memory: RequestMemory, kind: 'arriving' | 'leaving', owner: MemoryOwner) {
-    this.#memory = memory;
+    this.memory = memory;
     this.pool = memory.permits[kind];
     this.owner = owner;
   }
 
-  /** The size does not decide, or small messages would overtake a large one for ever. */
+  /** What it counts for. */
+  get bytes(): number {
+    return this.pool.bytesOf(this) ?? 0;
+  }
+
+  /**
+   * The size does not decide, or small messages would overtake a large one for ever. One that is
+   * taken fails while the others have outgrown the pool, as a small batch may decompress to more.
+   */
   tryTake(bytes: number): boolean {
-    if (this.isTaken) return true;
+    if (this.isTaken) return this.pool.freeBytes + this.bytes >= 0;
     this.isTaken = this.pool.admits(this.owner, 1);
     this.count(bytes);
     return this.isTaken;
@@ -36,14 +44,19 @@ export class MemoryPermit {
     if (!this.isTaken) return;
     this.pool.reserve(this, this.owner, bytes);
     this.#timer?.cancel();
-    this.#timer = this.#memory.timers.after(ms, () => this.end());
+    this.#timer = this.memory.timers.after(ms, () => this.#release());
   }
 
   end(): void {
     if (!this.isTaken) return;
+    this.isTaken = false;
     this.#timer?.cancel();
+    this.#release();
+  }
+
+  #release(): void {
     this.pool.release(this);
     // At once, or its caller's next message would overtake those that wait.
-    this.#memory.serve();
+    this.memory.serve();
   }
 }

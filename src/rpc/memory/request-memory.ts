@@ -1,3 +1,5 @@
+import { makeRoom, noteGarbage } from '../../codec/garbage.ts';
+import { orAbort } from '../../env/abortable.ts';
 import { PeriodicTask } from '../../env/periodic-task.ts';
 import type { Timers } from '../../env/ports.ts';
 import { assert } from '../../model/assert.ts';
@@ -28,7 +30,7 @@ export interface Evictable {
 
 export interface Waiter {
   /** Waiters with one key are served in their order, and the keys round-robin. */
-  readonly key?: string;
+  readonly key?: string | object;
   readonly maxMs?: number;
   /** Whether the wait is over. It may take memory, and must do nothing else. */
   tryBegin(): boolean;
@@ -128,6 +130,8 @@ export class RequestMemory {
   give(bytes: number): void {
     assert(bytes <= this.#usedBytes, 'only what was taken is given back');
     this.#usedBytes -= bytes;
+    makeRoom();
+    noteGarbage(bytes);
     if (this.#line.size > 0) this.#settleSoon();
   }
 
@@ -153,6 +157,13 @@ export class RequestMemory {
       isOver = true;
       leave();
     };
+  }
+
+  /** Like `wait`. Resolves with false if `maxMs` has passed. */
+  until(waiter: Omit<Waiter, 'proceed'>, signal?: AbortSignal): Promise<boolean> {
+    const { promise, resolve: proceed } = Promise.withResolvers<boolean>();
+    const stop = this.wait({ ...waiter, proceed });
+    return orAbort(promise, signal).finally(stop);
   }
 
   /** Lets those in the line begin that can. One that cannot holds up only those with its key. */
@@ -192,11 +203,17 @@ export class RequestMemory {
     return activeBytes === 0 || activeBytes + bytes <= this.runningBytes;
   }
 
+  /**
+   * A slow link looks the same until its message has left. So the newest go first, and the last
+   * eighth stays: some always finish, and then leave their places to those that try again.
+   */
   #endFrozenReaders(): void {
-    for (const each of [...this.unsent.evictionOrder()]) {
+    const { unsent } = this;
+    let restBytes = unsent.usedBytes();
+    for (const each of [...unsent.evictionOrder('newest')]) {
+      restBytes -= unsent.bytesOf(each) ?? 0;
       const isFrozen = ++each.idleSeconds > FROZEN_SECONDS;
-      // The only one may be a large response on a slow link, which no retry would send faster.
-      if (isFrozen && this.isShort && this.unsent.size > 1) each.evict();
+      if (isFrozen && this.isShort && restBytes >= this.stepBytes) each.evict();
     }
   }
 }

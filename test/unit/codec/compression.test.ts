@@ -1,6 +1,6 @@
 import { gzipSync, constants as zlib, zstdCompressSync } from 'node:zlib';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { DecompressedTooLargeError, largeOutputs } from '../../../src/codec/bounded-output.ts';
+import { DecompressedTooLargeError } from '../../../src/codec/bounded-output.ts';
 import {
   Compression,
   compress,
@@ -9,6 +9,7 @@ import {
   decompress,
   isCompression,
 } from '../../../src/codec/compression.ts';
+import { garbageWatchers, makeRoom } from '../../../src/codec/garbage.ts';
 import { CorruptError } from '../../../src/codec/reader.ts';
 
 const ALL = Object.values(Compression);
@@ -30,15 +31,17 @@ describe('compression', () => {
     ]);
   });
 
-  test.each(ALL.slice(1))('codec %i announces a large output, and no other', (type) => {
-    const listener = vi.fn();
-    largeOutputs.add(listener);
-    onTestFinished(() => void largeOutputs.delete(listener));
-    for (const content of [text, Buffer.alloc(17 * 2 ** 20, text)]) {
-      expect(listener).not.toHaveBeenCalled();
+  test.each(ALL.slice(1))('codec %i makes room before a large output, and after it', (type) => {
+    const watcher = vi.fn();
+    makeRoom(2 ** 30);
+    garbageWatchers.add(watcher);
+    onTestFinished(() => void garbageWatchers.delete(watcher));
+    const calls = [text, Buffer.alloc(17 * 2 ** 20, text), text, text].map((content) => {
+      watcher.mockClear();
       expect(Buffer.compare(decompress(type, compress(type, content), 2 ** 27), content)).toBe(0);
-    }
-    expect(listener.mock.calls).toEqual([['before'], ['after']]);
+      return watcher.mock.calls.flat();
+    });
+    expect(calls).toEqual([[], [2 ** 27], [0], []]);
   });
 
   test.each(ALL)('codec %i gives back what it took, also nothing and after much', (type) => {

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, vi } from 'vitest';
-import { LargeResponses } from '../../../src/gateway/large-responses.ts';
+import { ResponsePermit } from '../../../src/gateway/response-permit.ts';
 import { memberCursor } from '../../../src/gateway/tokens.ts';
 import { RpcCode } from '../../../src/rpc/transport.ts';
 import type { ClusterOptions } from '../../support/client-world.ts';
@@ -16,10 +16,7 @@ export const valuesOf = ({ jobs, records = jobs }): string[] =>
 
 /** The permits of the next calls last until their time is up. */
 export function withSlowCallers() {
-  const { permitOf } = LargeResponses.prototype;
-  return vi.spyOn(LargeResponses.prototype, 'permitOf').mockImplementation(function (...call) {
-    return { ...permitOf.apply(this, call), end() {} };
-  });
+  return vi.spyOn(ResponsePermit.prototype, 'end').mockImplementation(() => {});
 }
 
 /** Three nodes with the topic `t`. Each call goes to the next node, unless it names one. */

@@ -132,6 +132,18 @@ test.each(['plain', 'secure'])(
   },
 );
 
+test('a burst that is many times the memory waits in the kernel, and no client is cut off', async () => {
+  const self = await open({ 'queued.max.request.bytes': '4MiB' });
+  const { port } = self.listener.address;
+  const clients = Array.from({ length: 200 }, () => self.plain());
+  await Promise.all(clients.map((client) => isServed(client, port)));
+  const padded = Buffer.concat([request, Buffer.alloc(20 * 1024)]);
+  padded.writeInt32BE(padded.length - 4);
+  const three = Buffer.concat([padded, padded, padded]);
+  await Promise.all(clients.map((client) => client.ask(three)));
+  expect(self.refused).toEqual([]);
+});
+
 test('clients are answered in frames of their own, however they cut theirs', async () => {
   const self = await open();
   const { listener } = self;

@@ -149,6 +149,19 @@ test.for([false, true])('reads by key take turns; in the bucket: %s', async (isE
   expect([found.flat().length, reads.most]).toEqual([40, 4]);
 });
 
+test('while the memory is full, reads go on one at a time', async () => {
+  const { run, broker } = await withOldRecords();
+  const { listings, timers } = broker.services;
+  const lister = { list: async () => 'page' };
+  const lists = Object.assign(mostAtATime(lister, 'list'), { timers });
+  broker.api.memory.hold(7 * MIB);
+  const gone = new AbortController();
+  const list = (at) => listings.run(lister.list, at === 1 ? gone.signal : undefined).catch(String);
+  const pages = Promise.all(upTo(4).map((_, at) => list(at)));
+  gone.abort('gone');
+  expect([await run(pages), lists.most]).toEqual([['page', 'gone', 'page', 'page'], 1]);
+});
+
 test('fetches take turns only if they need the disk', async () => {
   const { run, broker, partition, reads } = await withOldRecords();
   const { timers, clock, lookup, fetchReads } = broker.services;

@@ -83,6 +83,40 @@ test('clients that read nothing leave room for writers, and soon for readers', a
   expect([memory.mayRead(MB), ended.includes('slow')]).toEqual([true, false]);
 });
 
+test.for([
+  ['one program', () => 'a'],
+  ['many programs', (at) => `${at}`],
+])('slow readers of %s all get a message while memory stays short', async ([, ownerOf]) => {
+  const { memory, pass } = await world(80 * MB);
+  memory.hold(41 * MB);
+  /** Each needs 8 s, and begins again when its call is ended. */
+  const left = new Map<Backlog, number>();
+  const begin = (at: number): void => {
+    const again = () => left.delete(backlog) && memory.timers.after(100, () => begin(at));
+    const backlog = new Backlog(memory, 'unsent', () => [ownerOf(at)], again);
+    left.set(backlog, 8);
+    backlog.add(MB);
+    backlog.enforce();
+  };
+  for (let at = 0; at < 30; at++) begin(at);
+  let finished = 0;
+  for (let second = 0; second < 60; second++, await pass(1_000))
+    for (const [backlog, seconds] of left) {
+      if (seconds > 0) left.set(backlog, seconds - 1);
+      else if (left.delete(backlog) && ++finished) backlog.close();
+    }
+  expect(finished).toBe(30);
+});
+
+test('a slow reader outlasts a crowd of frozen ones', async () => {
+  const { memory, backlog, ended, pass } = await world(80 * MB);
+  memory.hold(41 * MB);
+  backlog('unsent', 'slow', 2 * MB);
+  for (let second = 0; second < 30; second++, await pass(1_000))
+    for (const at of [1, 2, 3]) backlog('unsent', `frozen ${at}`, MB);
+  expect(new Set(ended)).toEqual(new Set(['frozen 1', 'frozen 2', 'frozen 3']));
+});
+
 test('backlogs of every kind and size stay within the limit beside full requests', async () => {
   const { memory, backlog } = await world(80 * MB);
   for (let at = 0; at < 500; at++) {

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { FetchBuffer } from '../../../src/client/consumer/fetch-buffer.ts';
 import { KeyStream } from '../../../src/client/keys/key-stream.ts';
-import { LargeResponses } from '../../../src/gateway/large-responses.ts';
+import { ResponsePermit } from '../../../src/gateway/response-permit.ts';
 import { memoryOf } from '../../support/listen-options.ts';
 import { bytes, gatewayWorld, keyed, numbers, valuesOf, withSlowCallers } from './gateway-world.ts';
 
@@ -14,13 +14,11 @@ function permits() {
     after: (ms, work) => due.set(work, ms) && { cancel: () => due.delete(work) },
     nextTurn: queueMicrotask,
   };
-  const responses = new LargeResponses(memoryOf(32 * MIB, timers));
+  const [memory, stopped] = [memoryOf(32 * MIB, timers), new AbortController()];
   const told: string[] = [];
   const ask = (clientId, topic = 't', signal = new AbortController().signal) => {
-    const permit = responses.permitOf(
-      { principal: 'User:ANONYMOUS', clientId, host: '', signal },
-      topic,
-    );
+    const caller = { principal: 'User:ANONYMOUS', clientId, host: '', signal };
+    const permit = new ResponsePermit(memory, caller, topic, stopped.signal);
     permit.take(MIB).then(
       () => told.push(clientId),
       () => told.push(`${clientId} fails`),
@@ -33,7 +31,7 @@ function permits() {
     await new Promise(setImmediate);
     return told.splice(0).join();
   };
-  return { responses, ask, news };
+  return { stopped, ask, news };
 }
 
 test('a program gets as many permits as are still free, and topics and programs alternate', async () => {
@@ -67,7 +65,7 @@ test('a turn ends when its time is up, and the only answer of a program has long
 });
 
 test('a call stops waiting when its caller goes, its time is up, or the node stops', async () => {
-  const { responses, ask, news } = permits();
+  const { stopped, ask, news } = permits();
   for (const program of 'abcd') ask(program);
   await news();
   const gone = new AbortController();
@@ -77,7 +75,7 @@ test('a call stops waiting when its caller goes, its time is up, or the node sto
   expect(await news()).toBe('e fails');
   expect(await news(20_000)).toBe('f fails');
   ask('g');
-  responses.close();
+  stopped.abort();
   expect(await news(1_000)).toBe('g fails');
 });
 
@@ -198,11 +196,28 @@ test('a permit counts for what its batch has decompressed to', async () => {
   const { ask, root, run } = await gatewayWorld(1, { nodes: 1 });
   const producer = root.producer({ compression: 'zstd', batchBytes: 8 * MIB, value: 'string' });
   await run(producer.sendBatch(numbers(50).map(() => ({ topic: 't', value: 'a'.repeat(1e5) }))));
-  const grow = vi.fn();
-  const { permitOf } = LargeResponses.prototype;
-  using _ = vi.spyOn(LargeResponses.prototype, 'permitOf').mockImplementation(function (...call) {
-    return { ...permitOf.apply(this, call), grow };
-  });
+  using grow = vi.spyOn(ResponsePermit.prototype, 'grow');
   await ask('read', { limit: 1 });
   expect(Math.max(...grow.mock.calls.flat())).toBeGreaterThan(5e6);
+});
+
+test('readers that have fetched a small batch together decompress it one after the other', async () => {
+  const settings = { 'queued.max.request.bytes': `${32 * MIB}` };
+  const { begin, root, run, pass } = await gatewayWorld(1, { nodes: 1, settings });
+  const producer = root.producer({ compression: 'zstd', batchBytes: 8 * MIB, value: 'string' });
+  await run(producer.sendBatch(numbers(50).map(() => ({ topic: 't', value: 'a'.repeat(1e5) }))));
+  const [open, counts] = [new Set(), []];
+  const { grow, leave } = ResponsePermit.prototype;
+  using _grow = vi.spyOn(ResponsePermit.prototype, 'grow').mockImplementation(function (bytes) {
+    if (bytes > 5e6) counts.push(open.add(this).size);
+    grow.call(this, bytes);
+  });
+  using _leave = vi.spyOn(ResponsePermit.prototype, 'leave').mockImplementation(function (bytes) {
+    open.delete(this);
+    leave.call(this, bytes);
+  });
+  const reads = numbers(8).map(() => begin('read', { limit: 1 }));
+  await pass(500);
+  expect(counts).toEqual(Array(8).fill(1));
+  for (const { records } of await run(Promise.all(reads))) expect(records).toHaveLength(1);
 });

@@ -227,7 +227,7 @@ export function makeServices(
           leader,
         ),
       controllerHeardMs: life.controllerHeardMs,
-      onLeaderEpoch: () => topicListeners.leadershipBegan(),
+      onLeaderEpoch: (topic) => topicListeners.leadershipBegan(topic),
     },
   );
   const image = () => replicas.image;

@@ -1,10 +1,10 @@
 import type { MetadataImage } from '../metadata/image.ts';
+import { touchedQueues } from '../metadata/queue-index.ts';
 import type { ChangePlan, DecisionContext } from './change-plan.ts';
 import {
   adoptQueueTopics,
   limitAgeOfQueueStates,
   markDeadLetterTopics,
-  touchedQueues,
 } from './queues/dead-letter-topics.ts';
 import { forgetEndsOfNewTopics } from './queues/former-filters.ts';
 import { followReaders } from './queues/retention-holds.ts';
@@ -19,7 +19,9 @@ export function planConsequences(
 ): void {
   if (plan.records.length === 0) return;
   renewSnapshotTables(plan, before, context);
-  const queues = touchedQueues(before, plan.image);
+  const queues = [...touchedQueues(before, plan.image)].flatMap(
+    (name) => plan.image.queues.get(name) ?? [],
+  );
   markDeadLetterTopics(plan, queues);
   adoptQueueTopics(plan, queues);
   noteNewCopies(plan, before);

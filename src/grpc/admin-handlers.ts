@@ -56,7 +56,7 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
     producerEpoch: 0,
   }),
 
-  listQueues({ names, knownPosition }, broker) {
+  async listQueues({ names, knownPosition, omitSound }, broker) {
     const cluster = broker.describeCluster();
     const { clusterId, position, standby } = cluster;
     // Otherwise the client would advise creating the queue.
@@ -65,7 +65,8 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
         Errors.UNKNOWN_QUEUE,
         `this cluster is a standby, so it has no queues; ${STANDBY_ADVICE}`,
       );
-    const queues = position === knownPosition ? [] : broker.findQueues(names);
+    const find = omitSound ? broker.findTroubledQueues : broker.findQueues;
+    const queues = position === knownPosition ? [] : await find(names);
     return { queues, brokers: inService(cluster), clusterId, position };
   },
 

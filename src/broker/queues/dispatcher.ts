@@ -80,6 +80,10 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     return this.#workers.size > 0 && !controlsOf(this.queue).isPaused && !this.#isDraining;
   }
 
+  get isSettled(): boolean {
+    return this.#leads.isSettled;
+  }
+
   follow(queue: QueueImage, topics: readonly LedTopic[]): void {
     const before = this.queue;
     this.queue = queue;
@@ -87,10 +91,9 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       this.#checkTimer.cancel();
       this.#checkLater();
     }
-    if (this.#leads.follow(topics)) this.isMeasured = false;
-    this.#hasOtherLeaders = topics.some(
-      ({ known, led }) => led.length < (known?.partitions.length ?? 0),
-    );
+    this.#leads.follow(topics);
+    this.isMeasured = false;
+    this.#hasOtherLeaders = topics.some(({ led, partitionCount }) => led.length < partitionCount);
     this.#followLimits(queue !== before);
     if (queue === before) return;
     for (const { reader } of this.#partitions.values()) reader.keys.follow();
@@ -215,10 +218,6 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     if (!this.#isEnded) this.#limiter?.handOver(partition.running);
     for (const worker of this.#workers) worker.forget(partition);
     this.wake();
-  }
-
-  leadEnded(): void {
-    this.#leads.outdate();
   }
 
   recount(): void {

@@ -32,7 +32,6 @@ export interface LeadEvents {
   wake(): void;
   released(): void;
   awaitMemory(): void;
-  leadEnded(): void;
   /** A partition has been loaded without being opened, or has ended at rest. */
   recount(): void;
   /** The resting partition has records that the queue has not looked at. */
@@ -181,7 +180,6 @@ export class PartitionLead implements Subscription, Loader {
   end(): void {
     const { isResting } = this;
     this.isEnded = true;
-    this.#events.leadEnded();
     this.#saved = undefined;
     this.#pause?.cancel();
     this.#need(0);

@@ -3,7 +3,7 @@ import type { StateHolder } from '../../model/state-budget.ts';
 import { StateKind } from '../../queue/queue-memory.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
-import { areSame, type LedTopic } from './led-topics.ts';
+import type { LedTopic } from './led-topics.ts';
 import { describeUnloaded, type LeadEvents, PartitionLead } from './partition-lead.ts';
 import type { QueueDeps } from './queue-deps.ts';
 
@@ -19,7 +19,6 @@ export class PartitionLeads {
   readonly #unread = new Set<PartitionLead>();
   /** Those that have no place even at rest. Each change of the metadata tries them again. */
   #leftOut: Partition[] = [];
-  #followed: readonly object[] = [];
 
   constructor(events: LeadEvents, deps: QueueDeps) {
     this.#events = events;
@@ -39,19 +38,15 @@ export class PartitionLeads {
     return this.#leads.get(partition);
   }
 
-  /** A lead has ended, so the next `follow` must look at all. */
-  outdate(): void {
-    this.#followed = [];
+  /**
+   * Whether only a change of the queue or its topics needs a `follow`. The start in a copy also
+   * depends on its source.
+   */
+  get isSettled(): boolean {
+    return this.#leftOut.length === 0 && !this.#events.queue.copies?.length;
   }
 
-  /** Returns false if nothing can have changed. */
-  follow(topics: readonly LedTopic[]): boolean {
-    const { queue } = this.#events;
-    const followed = [queue, ...topics];
-    // The start in a copy also depends on its source.
-    const isSettled = this.#leftOut.length === 0 && !queue.copies?.length;
-    if (isSettled && areSame(followed, this.#followed)) return false;
-    this.#followed = followed;
+  follow(topics: readonly LedTopic[]): void {
     const led = new Set(topics.flatMap((topic) => topic.led));
     for (const [partition, lead] of this.#leads) {
       if (!led.has(partition) || lead.isOutdated) lead.end();
@@ -67,7 +62,6 @@ export class PartitionLeads {
       else this.#leads.set(partition, new PartitionLead(partition, this.#events, this.#deps));
       this.#charge();
     }
-    return true;
   }
 
   /** The queue is gone, and leads nothing any more. */

@@ -2,8 +2,10 @@ import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { unknownQueue } from '../../controller/queues/queues.ts';
 import { delay, nextTurn, withTimeout } from '../../env/abortable.ts';
 import { Semaphore } from '../../env/concurrency.ts';
+import { TimeSlices } from '../../env/time-slices.ts';
 import { readTurns } from '../../log/read/read-turns.ts';
-import { isEventStore, type TopicImage, topicByName } from '../../metadata/image.ts';
+import { isEventStore, type TopicImage, topicByName, topicState } from '../../metadata/image.ts';
+import { queuesOf } from '../../metadata/queue-index.ts';
 import {
   hasDeadLetters,
   holdsRetentionOf,
@@ -41,7 +43,7 @@ import type { TopicListener } from '../topics/topic-listeners.ts';
 import { CompactionHolds } from './compaction-holds.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { findLedStarts, ledEnds } from './led-starts.ts';
-import { LedTopics } from './led-topics.ts';
+import { type LedTopic, ledTopic } from './led-topics.ts';
 import { LoadLine } from './load-line.ts';
 import { QueueCoordinator } from './queue-coordinator.ts';
 import type { QueueDeps } from './queue-deps.ts';
@@ -85,10 +87,10 @@ export class Queues implements TopicListener {
   readonly #metersOf: (queue: string) => QueueMeters;
   readonly #peers: Peers<QueueStateService>;
   readonly #dispatchers = new Map<string, Dispatcher>();
-  /** By topic, the queues whose unfinished jobs retention must keep. */
-  #holders = new Map<string, Dispatcher[]>();
-  readonly #topics: LedTopics;
+  /** The queues that each change of the metadata may concern. */
+  readonly #unsettled = new Set<string>();
   readonly #steady: SteadyClock;
+  readonly #slices: TimeSlices;
   readonly #queueCount = (): number => this.#dispatchers.size;
   #workerCount = 0;
   #isMeasuring = false;
@@ -97,7 +99,7 @@ export class Queues implements TopicListener {
   constructor(deps: QueuesDeps) {
     const { replicas, controller, metrics } = deps;
     this.#deps = deps;
-    this.#topics = new LedTopics(deps);
+    this.#slices = new TimeSlices(deps.clock, deps.timers);
     this.#steady = new SteadyClock(deps.clock.wallMs(), deps.clock.monotonicMs());
     this.coordinator = new QueueCoordinator({
       ...deps,
@@ -128,7 +130,7 @@ export class Queues implements TopicListener {
     this.#peers = new Peers(queuePeerMethods, this.service, deps);
     this.compactionHolds = new CompactionHolds({
       ...deps,
-      isHeld: (topic) => this.#holders.has(topic),
+      isHeld: (topic) => queuesOf(replicas.image, topic).some((queue) => this.#holds(queue, topic)),
       retainedFrom: (partition) => this.retainedFrom(partition),
       leaderOf: (topic, partition) => this.#peers.atLeader(topic, partition),
     });
@@ -140,25 +142,31 @@ export class Queues implements TopicListener {
       copies: new Semaphore(COPIES_AT_A_TIME),
       coordinatorOf: async (queueId) => this.#peers.at(await this.coordinator.find(queueId)),
       nowMs: () => this.nowMs(),
-      holdsRetention: (queue, topic) =>
-        this.#holders.get(topic)?.some((each) => each.queue.name === queue) === true,
+      holdsRetention: (queue, topic) => this.#holds(replicas.image.queues.get(queue), topic),
       recallCopies: this.#recallCopies.bind(this),
       appendDeadLetters: (topic, spread, records) => this.#appendAnywhere(topic, spread, records),
     };
   }
 
-  follow(): void {
+  follow(touched: ReadonlySet<string>): void {
     if (this.#stopping.signal.aborted) return;
-    const { image } = this.#deps.replicas;
+    const { queues } = this.#deps.replicas.image;
     this.coordinator.follow();
-    for (const [name, dispatcher] of this.#dispatchers) {
-      if (image.queues.get(name)?.queueId === dispatcher.queue.queueId) continue;
-      dispatcher.end(unknownQueue(name));
+    const names = [...new Set([...touched, ...this.#unsettled])];
+    this.#unsettled.clear();
+    // First, as new queues may need their memory.
+    for (const name of names) {
+      const dispatcher = this.#dispatchers.get(name);
+      if (queues.get(name)?.queueId === dispatcher?.queue.queueId) continue;
+      dispatcher?.end(unknownQueue(name));
       this.#dispatchers.delete(name);
     }
-    this.#holders = new Map();
-    this.#topics.outdate();
-    for (const queue of image.queues.values()) {
+    const topics = new Map<string, LedTopic>();
+    const lookUp = (topic: string): LedTopic => {
+      if (!topics.has(topic)) topics.set(topic, ledTopic(this.#deps, topic));
+      return topics.get(topic)!;
+    };
+    for (const queue of names.flatMap((name) => queues.get(name) ?? [])) {
       const { name } = queue;
       const dispatcher =
         this.#dispatchers.get(name) ??
@@ -174,13 +182,8 @@ export class Queues implements TopicListener {
           { queue: name, topics: ended },
           'nobody may work on these jobs any more, so retention no longer waits for them',
         );
-      const topics = jobTopicsOf(queue).map((topic) => this.#topics.get(topic));
-      dispatcher.follow(queue, topics);
-      for (const { known } of topics) {
-        if (known === undefined || !holdsRetentionOf(queue, known)) continue;
-        if (!this.#holders.has(known.name)) this.#holders.set(known.name, []);
-        this.#holders.get(known.name)!.push(dispatcher);
-      }
+      dispatcher.follow(queue, jobTopicsOf(queue).map(lookUp));
+      if (!dispatcher.isSettled) this.#unsettled.add(name);
     }
     if (!this.#isMeasuring && this.#dispatchers.size > 0)
       this.#deps.background('measure the queues', this.#measure());
@@ -205,8 +208,11 @@ export class Queues implements TopicListener {
   }
 
   retainedFrom(partition: Partition): number {
-    const holders = this.#holders.get(partition.topicPartition.topic) ?? [];
-    return Math.min(...holders.map((dispatcher) => dispatcher.startOffsetOf(partition)));
+    const { topic } = partition.topicPartition;
+    const starts = queuesOf(this.#deps.replicas.image, topic)
+      .filter((queue) => this.#holds(queue, topic))
+      .map(({ name }) => this.#dispatchers.get(name)?.startOffsetOf(partition) ?? 0);
+    return Math.min(...starts);
   }
 
   /** @throws ApiError here and below: UNKNOWN_QUEUE or BROKER_STOPPING */
@@ -280,8 +286,40 @@ export class Queues implements TopicListener {
     return this.#dispatcherOf(name).describe();
   }
 
+  /**
+   * Whether this broker sees nothing that health would report: the queue's topics serve, and the
+   * partitions that it leads are loaded, make progress and hold no retention back.
+   */
+  isSound(name: string): Promise<boolean> {
+    return this.#slices.run(async () => {
+      const { nodeId, replicas } = this.#deps;
+      const dispatcher = this.#dispatchers.get(name);
+      if (dispatcher === undefined) return false;
+      const { queue } = dispatcher;
+      const topics = [queue.deadLetters, ...jobTopicsOf(queue)].map((topic) =>
+        topicByName(replicas.image, topic),
+      );
+      if (topics.some((topic) => topicState(topic) !== 'live')) return false;
+      const ofJobs = topics.slice(1).flatMap((topic) => topic!.partitions);
+      // A partition without a leader is never described, and nobody else would miss it.
+      const expected = ofJobs.filter(({ leader }) => leader === nodeId || leader === null);
+      const described = await dispatcher.describe();
+      return (
+        described.length === expected.length &&
+        described.every(({ obstacle, holdsRetention }) => obstacle === '' && !holdsRetention)
+      );
+    });
+  }
+
   backlogs(name: string): Promise<KeyBacklog[]> {
     return this.#dispatcherOf(name).backlogs();
+  }
+
+  /** Whether retention must keep the unfinished jobs of a queue in a topic. */
+  #holds(queue: QueueImage | undefined, topic: string): boolean {
+    const known = topicByName(this.#deps.replicas.image, topic);
+    if (queue === undefined || known === undefined) return false;
+    return jobTopicsOf(queue).includes(topic) && holdsRetentionOf(queue, known);
   }
 
   /** The age of a job takes a read, which a scrape cannot wait for. */

@@ -1,7 +1,8 @@
 import { delay } from '../../env/abortable.ts';
 import { forEachLimited } from '../../env/concurrency.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
-import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
+import { emptyImage, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
+import { touchedQueues } from '../../metadata/queue-index.ts';
 import { topicEvents } from '../../metadata/topic-events.ts';
 import type { TopicId } from '../../model/ids.ts';
 import type { Partition } from '../../replication/partition.ts';
@@ -17,8 +18,12 @@ const PURGE_WAIT_MS = 8_000;
  * follows from durable state.
  */
 export interface TopicListener {
-  /** Applies the current metadata, and the leaderships that have begun or ended. */
-  follow(): void;
+  /**
+   * Applies the current metadata, and the leaderships that have begun or ended.
+   *
+   * @param queues the names of the queues that this concerns, also of deleted ones
+   */
+  follow(queues: ReadonlySet<string>): void;
   stop(): void;
   /** The topic is hidden from clients, and can still be undeleted. */
   onDeleted?(topic: TopicImage): void;
@@ -46,7 +51,8 @@ export class TopicListeners {
   readonly #deps: TopicListenersDeps;
   /** Undefined before the broker's start and after its stop. */
   #image: MetadataImage | undefined;
-  #isFollowDue = false;
+  /** The topics in which a leadership has begun since the last `follow`. */
+  readonly #begun = new Set<string>();
 
   constructor(all: readonly TopicListener[], deps: TopicListenersDeps) {
     this.#all = all;
@@ -56,10 +62,11 @@ export class TopicListeners {
   /** Call it when the replicas have applied the image. */
   follow(image: MetadataImage): void {
     const events = topicEvents(this.#image ?? image, image);
+    const queues = touchedQueues(this.#image ?? emptyImage, image, this.#begun);
     this.#image = image;
-    this.#isFollowDue = false;
+    this.#begun.clear();
     for (const listener of this.#all) {
-      listener.follow();
+      listener.follow(queues);
       for (const { kind, topic } of events) {
         if (kind === 'deleted') listener.onDeleted?.(topic);
         else if (kind === 'purged') listener.onPurged?.(topic);
@@ -69,12 +76,12 @@ export class TopicListeners {
   }
 
   /** A leadership can begin long after the metadata has granted it, and thousands in one turn. */
-  leadershipBegan(): void {
-    if (this.#isFollowDue) return;
-    this.#isFollowDue = true;
-    this.#deps.timers.nextTurn(() => {
-      if (this.#isFollowDue && this.#image !== undefined) this.follow(this.#image);
-    });
+  leadershipBegan(topic: string): void {
+    if (this.#begun.size === 0)
+      this.#deps.timers.nextTurn(() => {
+        if (this.#begun.size > 0 && this.#image !== undefined) this.follow(this.#image);
+      });
+    this.#begun.add(topic);
   }
 
   /** For those of the topics that must not be purged yet, the reason. */

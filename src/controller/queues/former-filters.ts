@@ -5,6 +5,7 @@ import {
   topicByName,
 } from '../../metadata/image.ts';
 import type { FormerFilter } from '../../metadata/metadata-records.ts';
+import { queuesOf } from '../../metadata/queue-index.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
@@ -104,14 +105,13 @@ export const partitionsOf = (image: MetadataImage, { topics }: QueueImage): Topi
 
 /** The offsets of a deleted topic say nothing about a new one of its name, unless that restores it. */
 export function forgetEndsOfNewTopics(plan: ChangePlan): void {
-  const { topics, queues } = plan.image;
+  const { image } = plan;
   const names = new Set(
     plan.records.flatMap((each) =>
-      each.type === 'topic' && !topics.get(each.topicId)?.restore ? each.name : [],
+      each.type === 'topic' && !image.topics.get(each.topicId)?.restore ? each.name : [],
     ),
   );
-  if (names.size === 0) return;
-  for (const queue of queues.values()) {
+  for (const queue of new Set([...names].flatMap((name) => queuesOf(image, name)))) {
     if (!queue.formerFilters?.some(({ ends }) => ends?.some(({ topic }) => names.has(topic))))
       continue;
     const formerFilters = queue.formerFilters.map(({ filter, ends }) => ({

@@ -1,5 +1,6 @@
 import { topicLogSettings } from '../../log/topic-config.ts';
 import { type MetadataImage, type TopicImage, topicByName } from '../../metadata/image.ts';
+import { queueOfDeadLetters } from '../../metadata/queue-index.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { storeOfTable } from './snapshot-tables.ts';
 
@@ -28,7 +29,5 @@ export function checkRecordProtection(image: MetadataImage, name: string): Refus
   const topic = topicByName(image, name);
   const refusal = topic === undefined ? null : checkProtection(image, topic);
   if (refusal === null) return null;
-  return [...image.queues.values()].some(({ deadLetters }) => deadLetters === name)
-    ? null
-    : refusal;
+  return queueOfDeadLetters(image, name) ? null : refusal;
 }

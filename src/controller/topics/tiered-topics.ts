@@ -1,4 +1,5 @@
 import { hasReservedPrefix, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
+import { queueOfDeadLetters } from '../../metadata/queue-index.ts';
 import { hasRemoteRecords, isTiered } from '../../metadata/tiers.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { DEAD_LETTERS_SETTING } from '../../model/topic-kinds.ts';
@@ -22,15 +23,12 @@ export function checkTieredConfigs(
   return problem === undefined ? null : refuse('INVALID_CONFIG', problem);
 }
 
-function whyNotTiered({ queues }: MetadataImage, { name, configs }: Topic): string | undefined {
+function whyNotTiered(image: MetadataImage, { name, configs }: Topic): string | undefined {
   const cannot = `${name} cannot have remote.storage.enable=true`;
   if (hasReservedPrefix(name)) return `${cannot}: it is an internal topic`;
   if (configs.get('cleanup.policy')?.includes('compact'))
     return `${cannot} together with cleanup.policy=compact: compaction does not reach the bucket`;
-  if (
-    configs.get(DEAD_LETTERS_SETTING) === 'true' ||
-    [...queues.values()].some(({ deadLetters }) => deadLetters === name)
-  )
+  if (configs.get(DEAD_LETTERS_SETTING) === 'true' || queueOfDeadLetters(image, name))
     return `${cannot}: it has dead letters, from which brokers must remove erased events`;
   if (configs.get('key.index') === 'events' && configs.get('remote.log.copy.disable') === 'true')
     return `${name} cannot have remote.log.copy.disable=true: the erase markers of an event store must reach the bucket; local.retention.ms=-1 keeps its events on the disks, too`;

@@ -926,6 +926,7 @@ export interface DeleteQueueResponse {
 export interface ListQueuesRequest {
   readonly names: readonly string[];
   readonly knownPosition: number;
+  readonly omitSound?: boolean | undefined;
 }
 
 export interface ListQueuesResponse {

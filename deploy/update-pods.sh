@@ -3,8 +3,8 @@
 #
 #     sh update-pods.sh NAME [OPTIONS OF KUBECTL, such as --namespace logs]
 #
-# It asks Kubernetes to evict each pod. The disruption budget refuses that while another pod is not
-# ready. It is safe to interrupt this script, and to run it again.
+# It evicts a ready pod only while `varve cluster health` succeeds. The disruption budget refuses any
+# eviction while another pod is not ready. It is safe to interrupt this script, and to run it again.
 set -eu
 
 [ $# -gt 0 ] || { echo 'usage: sh update-pods.sh NAME [OPTIONS OF KUBECTL]' >&2; exit 2; }
@@ -18,6 +18,30 @@ said=
 say() {
   [ "$1" = "$said" ] || echo "$1"
   said=$1
+}
+
+# Evicts $pod, unless the budget refuses that. The arguments are the options of kubectl.
+evict() {
+  eviction="{\"apiVersion\":\"policy/v1\",\"kind\":\"Eviction\",\"metadata\":{\"name\":\"$pod\"}}"
+  answer=$(echo "$eviction" | kubectl "$@" create -f - --raw "/api/v1/namespaces/$namespace/pods/$pod/eviction" 2>&1) && return
+  case $answer in
+    *TooManyRequests* | *NotFound*) return 1 ;;
+    *) echo "$answer" >&2; exit 1 ;;
+  esac
+}
+
+# A probe judges only its own node, and the budget knows nothing of a voter without a pod.
+is_healthy() {
+  # The newest version may know of more problems.
+  new=$(kubectl "$@" get pods -l "$pods,controller-revision-hash=$revision" -o 'jsonpath={.items[*].metadata.name}')
+  asked=${new:-$pod}
+  answer=$(kubectl "$@" exec "${asked%% *}" -c varve -- varve cluster health 2>&1) && return
+  case $answer in
+    *'(Forbidden)'*) echo "$answer" >&2; exit 1 ;;
+  esac
+  news="waiting until varve cluster health succeeds:
+$answer"
+  return 1
 }
 
 while :; do
@@ -37,15 +61,13 @@ END
   fi
   news='waiting until all other pods are ready'
   for pod in $old; do
-    eviction="{\"apiVersion\":\"policy/v1\",\"kind\":\"Eviction\",\"metadata\":{\"name\":\"$pod\"}}"
-    if answer=$(echo "$eviction" | kubectl "$@" create -f - --raw "/api/v1/namespaces/$namespace/pods/$pod/eviction" 2>&1); then
+    ready=$(kubectl "$@" get pod "$pod" --ignore-not-found -o 'jsonpath={.status.conditions[?(@.type=="Ready")].status}')
+    # Health fails because of a pod that is down, and the update may be its cure.
+    [ "$ready" != True ] || is_healthy "$@" || continue
+    if evict "$@"; then
       news="restarting $pod"
       break
     fi
-    case $answer in
-      *TooManyRequests* | *NotFound*) ;;
-      *) echo "$answer" >&2; exit 1 ;;
-    esac
   done
   say "$news"
   sleep 2

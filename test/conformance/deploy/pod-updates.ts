@@ -1,5 +1,5 @@
-import { deepStrictEqual, strictEqual } from 'node:assert/strict';
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { deepStrictEqual, match, rejects, strictEqual } from 'node:assert/strict';
+import { cpSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../../support/cluster-processes.ts';
@@ -11,11 +11,13 @@ import { Daemon, deployPath, owning, PROJECT, tool } from './tools.ts';
 
 /**
  * Kubernetes' API server and controllers. There are no machines: the checks say which pods are
- * ready.
+ * ready, and what a command in a pod does.
  */
 interface ControlPlane extends AsyncDisposable {
   readonly folder: string;
   run(program: string, ...args: readonly string[]): Promise<string>;
+  /** What `kubectl exec` runs from now on: a script that gets its arguments. */
+  onExec(script: string): void;
 }
 
 async function prepare(folder: string): Promise<ControlPlane> {
@@ -28,10 +30,18 @@ async function prepare(folder: string): Promise<ControlPlane> {
       '--controllers=statefulset,disruption,serviceaccount',
     ]),
   );
-  const PATH = [dirname(manager), process.env['PATH']].join(delimiter);
+  const [bin, exec] = [`${folder}/bin`, `${folder}/exec.sh`];
+  mkdirSync(bin);
+  const kubectl = `[ "$1" != exec ] || exec sh '${exec}' "$@"\nexec '${await tool('kubectl')}' "$@"`;
+  writeFileSync(`${bin}/kubectl`, `#!/bin/sh\n${kubectl}\n`, { mode: 0o755 });
+  const onExec = (script: string): void => {
+    writeFileSync(`${exec}.new`, script);
+    renameSync(`${exec}.new`, exec);
+  };
+  const PATH = [bin, dirname(manager), process.env['PATH']].join(delimiter);
   const env = { KUBECONFIG: kubeconfig, KUBECACHEDIR: `${folder}/cache`, PATH };
   const run = (program: string, ...args: readonly string[]) => execute(program, args, { env });
-  return owning(stack, { folder, run });
+  return owning(stack, { folder, run, onExec });
 }
 
 /** An installation of the chart, whose pod 0 is down. */
@@ -60,6 +70,17 @@ const CHART = deployPath('helm');
 /** Longer than two rounds of the script. */
 const WATCH_MS = 5_000;
 
+const HEALTHY = 'case "$*" in *" -- varve cluster health") ;; *) exit 2 ;; esac';
+const UNHEALTHY = 'echo "error: a voter is missing" >&2; exit 1';
+
+/** Runs the command of the manual. */
+function updatePods({ run }: ControlPlane, name: string): Promise<string> {
+  const command = example('src/manual/operating/kubernetes.md', 'Updates');
+  const updated = run('sh', '-c', `cd "$0" && ${command.replace(' varve', ` ${name}`)}`, PROJECT);
+  updated.catch(() => {});
+  return updated;
+}
+
 export const podUpdateSuite: Suite<ControlPlane> = {
   name: 'Kubernetes updates',
   prepare,
@@ -74,13 +95,10 @@ export const podUpdateSuite: Suite<ControlPlane> = {
     'update-pods.sh never does, and begins with the pod that is down': async (plane) => {
       const { tags, setReady, become } = await install(plane, 'safe', CHART);
       await plane.run('helm', 'upgrade', 'safe', CHART, '--set', 'image.tag=new');
-      const update = example('src/manual/operating/kubernetes.md', 'Updates').replace(
-        ' varve',
-        ' safe',
-      );
-      const updated = plane.run('sh', '-c', `cd "$0" && ${update}`, PROJECT);
-      updated.catch(() => {});
+      plane.onExec(UNHEALTHY);
+      const updated = updatePods(plane, 'safe');
       await become('new,old,old');
+      plane.onExec(HEALTHY);
       await sleep(WATCH_MS);
       deepStrictEqual(await tags(), ['new', 'old', 'old']);
       await setReady(0, true);
@@ -96,6 +114,34 @@ export const podUpdateSuite: Suite<ControlPlane> = {
       await become('new,new,new');
       await setReady(halfway.indexOf('old'), true);
       await updated;
+    },
+
+    'update-pods.sh restarts no ready pod while health fails': async (plane) => {
+      const { tags, setReady, become } = await install(plane, 'sick', CHART);
+      await setReady(0, true);
+      await plane.run('helm', 'upgrade', 'sick', CHART, '--set', 'image.tag=new');
+      plane.onExec('echo "Error from server (Forbidden): pods/exec" >&2; exit 1');
+      await rejects(updatePods(plane, 'sick'), /Forbidden/);
+      plane.onExec(UNHEALTHY);
+      const updated = updatePods(plane, 'sick');
+      await sleep(WATCH_MS);
+      deepStrictEqual(await tags(), ['old', 'old', 'old']);
+      // From then on the script must ask the pod that has the new version.
+      plane.onExec(`[ "$2" = sick-0 ] && ${HEALTHY}`);
+      await become('new,old,old');
+      await setReady(0, true);
+      await become('new,new,old', 'new,old,new');
+      const halfway = await tags();
+      plane.onExec(UNHEALTHY);
+      // A round that has begun may still hold the earlier verdict.
+      await sleep(WATCH_MS);
+      await setReady(halfway.lastIndexOf('new'), true);
+      await sleep(WATCH_MS);
+      deepStrictEqual(await tags(), halfway);
+      plane.onExec(HEALTHY);
+      await become('new,new,new');
+      await setReady(halfway.indexOf('old'), true);
+      match(await updated, /health succeeds:\nerror: a voter is missing/);
     },
 
     'the command of the manual switches an installation from rolling updates': async (plane) => {

@@ -10,6 +10,7 @@ import { VOTERS } from './cluster-plan.ts';
 import type { ClusterWorld } from './cluster-world.ts';
 import { LastingFaults } from './lasting-faults.ts';
 import { hasTinyBudget } from './tiny-budgets.ts';
+import { TrialStops } from './trial-stops.ts';
 
 const BLOCKED_MS = 30_000;
 /** Longer than a node that has failed again and again is held back. */
@@ -29,7 +30,10 @@ export const OF_USERS: readonly string[] = [
   'queue-holds-retention',
 ];
 
-export const HEALTH_COUNTS: readonly string[] = ['health named partition-offline'];
+export const HEALTH_COUNTS: readonly string[] = [
+  'health named partition-offline',
+  'health allowed a stop',
+];
 
 interface Probe extends TopicPartition {
   readonly replicaIds: readonly number[];
@@ -58,14 +62,20 @@ export class HealthChecks {
     this.#world = world;
   }
 
-  /** Once all has healed and damping has ended, health names no fault. */
-  async expectNoProblem(): Promise<void> {
+  /**
+   * Once all has healed and damping has ended, health names no fault.
+   *
+   * @param trials they stop a node as soon as health succeeds
+   */
+  async expectNoProblem(trials?: TrialStops): Promise<void> {
     const endMs = this.#world.nowMs + DAMPING_MS;
     // Balancing is off here, so a node that has joined late, or that moves have left, stays empty.
     const expected = [...OF_USERS, 'broker-empty'];
     if (hasTinyBudget(this.#world)) expected.push('memory-low');
     for (;;) {
-      const left = (await this.check())?.filter(({ kind }) => !expected.includes(kind));
+      const problems = await this.check();
+      if (problems && (await trials?.afterCheck(problems))) return await this.expectNoProblem();
+      const left = problems?.filter(({ kind }) => !expected.includes(kind));
       if (left?.length === 0) return;
       if (this.#world.nowMs > endMs)
         throw new Error(`all has healed, and health says: ${textOf(left)}`);
@@ -109,6 +119,8 @@ export class HealthChecks {
       });
     }
     blocked.clear();
+    // Health may have missed a fault that blocks no client yet.
+    if (problems !== undefined) await this.#trialStops().afterCheck(problems);
 
     faults.heal();
     await cluster.pass(STEP_MS);
@@ -116,7 +128,21 @@ export class HealthChecks {
     await cluster.run(
       outcomesOf(client.admin().deleteTopics([SINGLE], { purge: true, timeoutMs: DAMPING_MS })),
     );
-    await this.expectNoProblem();
+    await this.expectNoProblem(this.#trialStops());
+  }
+
+  #trialStops(): TrialStops {
+    const world = this.#world;
+    return new TrialStops({
+      world,
+      voters: VOTERS,
+      get image() {
+        const images = world.ids.flatMap((id) => world.cluster.node(id).server?.image ?? []);
+        return images.reduce((a, b) => (b.position > a.position ? b : a));
+      },
+      count: () => this.counts.set('health allowed a stop', 1),
+      violate: (checker, problem) => this.violations.push({ checker, problem }),
+    });
   }
 
   async #createProbes(client: Client): Promise<Probe[]> {

@@ -1,12 +1,12 @@
 import type { HealthProblem } from '../../../src/client/main.ts';
 import { problem } from '../../../src/model/problems.ts';
 import { HealthChecks, OF_USERS, textOf } from '../cluster/health-checks.ts';
+import { TrialStops } from '../cluster/trial-stops.ts';
 import { type Defect, Defects, isNamed } from './defects.ts';
 import type { MetadataWatch } from './metadata-watch.ts';
 import type { Mishaps } from './mishaps.ts';
 import { Operator } from './operator.ts';
 import type { Stage } from './stage.ts';
-import { TrialStops } from './trial-stops.ts';
 
 const STEP_MS = 1_000;
 /** Longer than a node that has failed again and again is held back, and then distrusted. */

@@ -4,9 +4,8 @@ import { liveTopics, type MetadataImage } from '../../../src/metadata/image.ts';
 import { minInSyncOf } from '../../../src/metadata/topic-safety.ts';
 import { isWarning } from '../../../src/model/problems.ts';
 import { connected } from '../actors/scene.ts';
-import { textOf } from '../cluster/health-checks.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
-import type { Stage } from './stage.ts';
+import type { ClusterWorld } from './cluster-world.ts';
 
 /** Several elections. */
 const PATIENCE_MS = 15_000;
@@ -22,6 +21,15 @@ const blockedIn = (image: MetadataImage): string[] =>
       return hasSpare && isBlocked ? `${topic.name}-${index}` : [];
     }),
   );
+
+interface Stage {
+  readonly world: ClusterWorld;
+  /** The newest metadata. */
+  readonly image: MetadataImage;
+  readonly voters: readonly number[];
+  count(name: string, detail: string): void;
+  violate(checker: string, problem: string): void;
+}
 
 /** Takes the next step of a rolling restart whenever health allows it. */
 export class TrialStops {
@@ -39,7 +47,7 @@ export class TrialStops {
     const stage = this.#stage;
     const { world } = stage;
     const verdict = `${problems.map(({ kind, nodeIds }) => `${kind} ${nodeIds}`)}`;
-    const serving = world.ids.filter((id) => stage.serves(id));
+    const serving = world.ids.filter((id) => world.cluster.nodes.get(id)?.server !== undefined);
     if (!problems.every(isWarning) || this.#tried.has(verdict)) return false;
     this.#tried.add(verdict);
     // A quorum that never could survive a stop gets only a warning.
@@ -53,7 +61,7 @@ export class TrialStops {
     if (harm !== undefined)
       stage.violate(
         'a node may stop while health succeeds',
-        `without node ${id}, ${harm}; health had said: ${textOf(problems)}`,
+        `without node ${id}, ${harm}; health had said: ${problems.map(({ cause }) => cause).join('; ') || 'all is well'}`,
       );
     world.start(id);
     return true;

@@ -50,7 +50,7 @@ export async function backUpContinuously(
     const beganMs = env.clock.monotonicMs();
     const options = { stays: thinning(nowMs), ...(isLong && { onBadFile }) };
     await pruneBackups(leaseDeps(deps), options).catch((error: Error) => {
-      if (!signal?.aborted) deps.warn(`older backups are not thinned out: ${error.message}`);
+      if (!signal?.aborted) deps.warn('older backups are not thinned out', error);
     });
     const endMs = env.clock.monotonicMs();
     restEndMs = endMs + Math.max(MIN_REST_MS, REST_FACTOR * (endMs - beganMs));
@@ -79,7 +79,7 @@ export async function backUpContinuously(
           retryMs += Math.min(MAX_RETRY_MS, NO_SPACE_FACTOR * (env.clock.monotonicMs() - beganMs));
         if (error instanceof DamageError)
           onBadFile({ name: error.file, folder: error.file.replace(/[^/]*$/, '') });
-        deps.warn(`a backup has failed, and the command keeps trying: ${error.message}`);
+        deps.warn('a backup has failed, and the command keeps trying', error);
       });
       series.trusted = everyMs <= TRUSTING_MS ? manifest : undefined;
       if (manifest !== undefined) {

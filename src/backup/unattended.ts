@@ -1,6 +1,6 @@
 import { VarveError } from '../client/errors.ts';
 import { FileError } from '../env/ports.ts';
-import { RefusedError } from '../object-store/store.ts';
+import { RefusedError, StoreError } from '../object-store/store.ts';
 import type { BackupDeps } from './copies.ts';
 
 // How commands that run for months treat failures: continuous backups, and a standby's follower.
@@ -13,15 +13,27 @@ export const isRefusal = (error: Error): boolean =>
   (error instanceof FileError && ['EACCES', 'EPERM', 'EROFS', 'ENOTDIR'].includes(error.code)) ||
   (VarveError.is(error) && !error.retriable);
 
-export function withoutRepeats({ cluster, warn }: BackupDeps): (text: string) => void {
+/** Each attempt gives its files other names, so the error of a file counts only by its code. */
+function kindOf(error: Error): string {
+  for (let link: unknown = error; link instanceof Error; link = link.cause) {
+    if (link instanceof FileError) return link.code;
+    if (link instanceof StoreError && link.answer !== undefined) return link.answer;
+  }
+  return error.message;
+}
+
+/** The function puts the message of `error` after the text. */
+export function withoutRepeats({
+  cluster,
+  warn,
+}: BackupDeps): (text: string, error?: Error) => void {
   const toldMs = new Map<string, number>();
-  return (text) => {
+  return (text, error) => {
     const nowMs = cluster.env.clock.monotonicMs();
     for (const [each, ms] of toldMs) if (nowMs - ms >= REPEAT_MS) toldMs.delete(each);
-    // Each attempt gives its files other names.
-    const kind = text.replace(/((leases|packs)\/\S+|\S+\.page\S*)(?=.*: )/, '');
+    const kind = error ? `${text}: ${kindOf(error)}` : text;
     if (toldMs.has(kind)) return;
     toldMs.set(kind, nowMs);
-    warn(text);
+    warn(error ? `${text}: ${error.message}` : text);
   };
 }

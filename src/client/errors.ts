@@ -138,15 +138,21 @@ export class VarveError extends Error {
   }
 }
 
-/** @param subject what failed, such as `orders-3`; it comes first, unless the broker has named it */
+/** A broker that explains one of these errors names the partition. */
+const NAMING_PARTITION: readonly string[] = ['LEADER_NOT_AVAILABLE', 'OFFSET_OUT_OF_RANGE'];
+
+/**
+ * @param subject what failed, such as `orders-3`; it comes first
+ * @param naming the errors whose explanation names the subject already
+ */
 export function errorOfMessage(
   message: ErrorMessage,
   subject: string,
-  ...names: string[]
+  naming: readonly string[] = NAMING_PARTITION,
 ): VarveError {
-  const { error, message: text } = fromErrorMessage(message);
-  const isNamed = text.startsWith(`${subject} `) || names.some((name) => text.includes(name));
-  return withParts(varveErrorOf(error, isNamed ? text : `${subject}: ${text}`), { detail: text });
+  const { error, message: detail } = fromErrorMessage(message);
+  const isNamed = naming.includes(error.name) && detail !== error.message;
+  return withParts(varveErrorOf(error, isNamed ? detail : `${subject}: ${detail}`), { detail });
 }
 
 export function varveErrorOf(

@@ -371,10 +371,12 @@ export class S3Store implements Store {
   #check(response: HttpResponse, action: string, name: string): Uint8Array {
     if (response.status < 300) return response.body;
     const message = field(textOf(response.body), 'Message') ?? '';
-    const reason = `${codeOf(response) ?? `status ${response.status}`} ${message}`.trim();
+    const answer = codeOf(response) ?? `status ${response.status}`;
+    const reason = `${answer} ${message}`.trim();
     const Failure = REFUSING_CODES.includes(codeOf(response) ?? '') ? RefusedError : StoreError;
     throw new Failure(
       `cannot ${action} ${name} in ${this.location}: ${reason}${adviceOn(response)}`,
+      { answer },
     );
   }
 }

@@ -73,6 +73,13 @@ export interface StoredObject {
 /** A failure whose message tells the operator what is wrong and what to do. */
 export class StoreError extends Error {
   override readonly name: string = 'StoreError';
+  /** The error code or status with which a server has answered. */
+  readonly answer: string | undefined;
+
+  constructor(message: string, options?: ErrorOptions & { readonly answer?: string }) {
+    super(message, options);
+    this.answer = options?.answer;
+  }
 }
 
 /** An object is missing, or is not what was written. */

@@ -22,6 +22,7 @@ test.each([
   [1, "String(detail).split('; ')"],
   // biome-ignore lint/suspicious/noTemplateCurlyInString: the text of a source file
   [1, "`${message}`.replace(HOW, '')"],
+  [1, 'const { error, message: text } = found;\ntext.startsWith(subject)'],
   [0, 'detail.slice(0, MAX_TEXT)'],
   [0, 'messages.includes(one)'],
   [0, '// message.includes(x)'],

@@ -1,20 +1,29 @@
 import { codeOnly, placeOf, type SourceFile } from './source-files.ts';
 
-const SENTENCE = String.raw`\b(?:message|detail|cause|nextStep)\b`;
+const FIELDS = 'message|detail|cause|nextStep';
 const SEARCH =
   'includes|startsWith|endsWith|indexOf|lastIndexOf|search|match|matchAll|replace|replaceAll|split';
 
-/** A search in such a text, also after `String(…)` or in a template, and a pattern that is run on it. */
-const reading = new RegExp(
-  String.raw`${SENTENCE}[)}\x60!?]*\s*\.(?:${SEARCH})\(|\.(?:test|exec)\((?:String\()?[\w.?!]*${SENTENCE}`,
-  'g',
-);
+/** A field that is taken under another name, as in `const { message: text } = error`. */
+const renamed = new RegExp(String.raw`\b(?:${FIELDS}): (\w+)(?=[^{}()]*\} =)`, 'g');
 
-/** The files that may read a text, which is not one of today's Varve. */
+/** A search in such a text, also after `String(…)` or in a template, and a pattern that is run on it. */
+function readingIn(code: string): RegExp {
+  const names = [FIELDS, ...Array.from(code.matchAll(renamed), ([, name]) => name)];
+  const sentence = String.raw`\b(?:${names.join('|')})\b`;
+  return new RegExp(
+    String.raw`${sentence}[)}\x60!?]*\s*\.(?:${SEARCH})\(|\.(?:test|exec)\((?:String\()?[\w.?!]*${sentence}`,
+    'g',
+  );
+}
+
+/** The files that may read a text, which another program has written. */
 export const foreignTexts: ReadonlyMap<string, string> = new Map([
   ['src/backup/prune.ts', 'the error codes of S3 servers'],
-  ['src/client/keys/erase.ts', 'a refusal of 0.5.0, which has no reason'],
-  ['src/client/replay/transient-errors.ts', 'database drivers'],
+  [
+    'src/client/replay/transient-errors.ts',
+    'errors of pg, Prisma and PgBouncer that have no code of their own',
+  ],
   ['src/codec/cron.ts', 'the library for cron expressions'],
   ['src/config/yaml-value.ts', 'the library for YAML'],
   ['src/env/node-stores.ts', 'Node.js'],
@@ -27,8 +36,10 @@ export const foreignTexts: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Code that takes a message or advice apart, so that a new wording would change what it does. */
-export const findReadSentences = (file: SourceFile): string[] =>
-  Array.from(
-    codeOnly(file.text).matchAll(reading),
+export function findReadSentences(file: SourceFile): string[] {
+  const code = codeOnly(file.text);
+  return Array.from(
+    code.matchAll(readingIn(code)),
     ({ index }) => `${placeOf(file, index)} reads a sentence; give the error or advice a field`,
   );
+}

@@ -135,20 +135,29 @@ export const moving: ReadonlySet<string> = new Set<ErrorName>([
 export function outcome<T extends { readonly error?: ErrorMessage | undefined }>(
   item: T,
   subject: string,
-  ...names: string[]
+  naming?: readonly ErrorName[],
 ): Outcome<Omit<T, 'error'>> {
   const { error } = item;
   return {
     ...item,
-    error: error === undefined ? undefined : errorOfMessage(error, subject, ...names),
+    error: error === undefined ? undefined : errorOfMessage(error, subject, naming),
   };
 }
 
-/** An error names its topic once: most of the broker's messages have it already. */
+/** A broker that explains one of these errors names the topic. */
+const NAMING_TOPIC: readonly ErrorName[] = [
+  'TOPIC_ALREADY_EXISTS',
+  'UNKNOWN_TOPIC_OR_PARTITION',
+  'INVALID_TOPIC_EXCEPTION',
+  'INVALID_PARTITIONS',
+  'INVALID_REPLICATION_FACTOR',
+  'TOPIC_AUTHORIZATION_FAILED',
+];
+
 export function topicOutcome<
   T extends { readonly name: string; readonly error?: ErrorMessage | undefined },
 >(topic: T): Outcome<Omit<T, 'error'>> {
-  return outcome(topic, `topic ${topic.name}`, `"${topic.name}"`);
+  return outcome(topic, `topic ${topic.name}`, NAMING_TOPIC);
 }
 
 export const asText = (

@@ -2,9 +2,12 @@ import { delay } from '../../env/abortable.ts';
 import { currentScopes } from '../../env/async-scopes.ts';
 import type { Warning } from '../../model/client-warnings.ts';
 import { UNFINISHED_JOBS } from '../../model/errors.ts';
+import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
 import { unfinishedText } from '../../model/unfinished-jobs.ts';
 import { ERASE_HEADER } from '../../records/erase-marker.ts';
+import { adminMethods } from '../../rpc/api/services.ts';
 import type { CallingJob } from '../../rpc/generated/varve/v1/key.ts';
+import { BRIEFLY, orNothing } from '../admin/briefly.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { Erased } from '../api/event-store.ts';
 import { VarveError } from '../errors.ts';
@@ -30,11 +33,22 @@ export function callingJobOf(topic: string, { bytes }: Key): CallingJob | undefi
   return undefined;
 }
 
-/** A leader of 0.5.0 gives no reason, so its text has to tell. */
-const hasJobs = (error: unknown): boolean =>
-  VarveError.is(error) &&
-  error.code === 'POLICY_VIOLATION' &&
-  (error.reason === UNFINISHED_JOBS.reason || error.message.includes('key has unfinished jobs'));
+/** A leader of 0.5.0 gives no reason, so while a node has that version, any refusal may be for jobs. */
+async function mayHaveJobs(
+  { client }: KeyedTopic,
+  error: unknown,
+  { signal }: CallOptions,
+): Promise<boolean> {
+  if (!VarveError.is(error) || error.code !== 'POLICY_VIOLATION') return false;
+  if (error.reason !== undefined) return error.reason === UNFINISHED_JOBS.reason;
+  const asked = client.deps.channels.callAny(
+    adminMethods.getCapabilities,
+    {},
+    { ...BRIEFLY, signal },
+  );
+  const brokers = (await orNothing(asked))?.metadataVersions?.brokers ?? [];
+  return brokers.some(({ maxLevel }) => maxLevel < KEPT_JOBS_LEVEL);
+}
 
 /** Holds no key while it waits, as the jobs may have to append to it. */
 async function appendMarker(
@@ -50,7 +64,8 @@ async function appendMarker(
     try {
       return await Append.run(topic, [{ ...change, values: [undefined] }], marking);
     } catch (error) {
-      if (!hasJobs(error) || clock.monotonicMs() + pauseMs >= endMs) throw error;
+      const hasTime = clock.monotonicMs() + pauseMs < endMs;
+      if (!hasTime || !(await mayHaveJobs(topic, error, call))) throw error;
     }
     await delay(pauseMs, timers, call.signal);
   }

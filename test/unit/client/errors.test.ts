@@ -26,6 +26,14 @@ test('an error of a broker keeps its code, its advice and its text, and names it
   });
 });
 
+test.each([
+  ['orders-3 has no leader', 'orders-3 has no leader'],
+  [undefined, `orders-3: ${Errors.LEADER_NOT_AVAILABLE.message}`],
+])('the explanation %j names its partition once', (detail, expected) => {
+  const message = toErrorMessage(Errors.LEADER_NOT_AVAILABLE, detail);
+  expect(errorOfMessage(message, 'orders-3').message).toBe(expected);
+});
+
 test('an error that only a newer broker knows keeps its name and advice', () => {
   const message = { code: 4711, name: 'QUANTUM_FLUX', retriable: true, message: 'wait' };
   expect(errorOfMessage(message, 'x')).toMatchObject({ code: 'QUANTUM_FLUX', retriable: true });

@@ -4,6 +4,7 @@ import { crc32c } from '../../../../src/codec/crc32c.ts';
 import { nodeCaller } from '../../../../src/model/caller.ts';
 import { ApiError, Errors } from '../../../../src/model/errors.ts';
 import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
+import { adminMethods } from '../../../../src/rpc/api/services.ts';
 import { fail, hang } from '../../../support/queue-world.ts';
 import { securedWorld } from '../../../support/secured-world.ts';
 import { item } from '../broker-world.ts';
@@ -274,14 +275,21 @@ test('a batch without a sequence does not overtake a marker whose jobs are being
   expect(await world.cluster.values('s')).toEqual(['"old"', null, 'new']);
 });
 
-test('an erasure also waits at a leader of 0.5.0, whose refusal has no reason', async () => {
+test.each([
+  ['waits while a node of 0.5.0 may lead', 8, [null]],
+  ['fails at once among newer nodes', 9, []],
+])('after a refusal without a reason, an erasure %s', async (_, maxLevel, values) => {
   const world = await erasureWorld();
+  const { response } = adminMethods.getCapabilities;
+  world.wire.aroundCall = async (method, send) => {
+    if (method !== 'GetCapabilities') return await send();
+    const metadataVersions = { level: 8, brokers: [{ nodeId: 1, maxLevel }] };
+    return response.encode({ ...response.decode(await send()), metadataVersions });
+  };
   using check = vi.spyOn(JobGuard.prototype, 'check');
   check.mockImplementationOnce(() => {
-    const detail = 'nothing was erased, as the key has unfinished jobs: 1 waiting in queue q';
-    throw new ApiError(Errors.POLICY_VIOLATION, detail);
+    throw new ApiError(Errors.POLICY_VIOLATION);
   });
-  await world.run(ifFinished(world));
-  expect(check).toHaveBeenCalledTimes(2);
-  expect(await world.cluster.values('s')).toEqual([null]);
+  await world.run(Promise.allSettled([ifFinished(world)]));
+  expect(await world.cluster.values('s')).toEqual(values);
 });

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { TopicListeners } from '../../../../src/broker/topics/topic-listeners.ts';
 import { topicEvents } from '../../../../src/metadata/topic-events.ts';
+import { queueWorld } from '../../../support/queue-world.ts';
 import { BrokerWorld } from '../broker-world.ts';
 
 test('a listener hears of each event in the life of a topic once', async () => {
@@ -27,4 +28,18 @@ test('a listener hears of each event in the life of a topic once', async () => {
   await world.run(useCases.deleteTopics([{ name: 'u' }], true));
   expect(heard).toEqual(['created', 'partitionsAdded', 'deleted', 'undeleted', 'purged']);
   expect(called).toEqual(['deleted', 'purged']);
+});
+
+test('a leadership that begins long after its metadata concerns only the queues of its topic', async () => {
+  const { cluster, admin, run, env, pass } = await queueWorld();
+  await cluster.addTopic('other');
+  await run(admin.createQueue('bystander', { topics: ['other'] }));
+  const told: string[][] = [];
+  const listener = { follow: (queues) => told.push([...queues].sort()) };
+  const topicListeners = new TopicListeners([listener], env);
+  topicListeners.follow(cluster.servers.node(1).server.image);
+  topicListeners.leadershipBegan('t');
+  topicListeners.leadershipBegan('t');
+  await pass(1);
+  expect(told).toEqual([['bystander', 'q'], ['q']]);
 });

@@ -15,7 +15,7 @@ export interface GroupProgress {
   /** Only commits count, also for the member's own partitions. */
   readonly isTransactional: boolean;
   /** Whether the program decides when to commit, and so may need more records first. */
-  readonly isManual: boolean;
+  holdsCommits(): boolean;
 }
 
 export interface GrowthGateDeps {
@@ -42,7 +42,7 @@ interface Line {
 interface Commits {
   readonly offsets: ReadonlyMap<number, number>;
   readonly changedMs: number;
-  /** Members that commit by hand may be waiting for each other. */
+  /** Members that hold their commits may be waiting for each other. */
   readonly isStuck: boolean;
 }
 
@@ -180,7 +180,7 @@ export class GrowthGate {
     const before = this.#commits.get(keyOf(topic, ends));
     const isSame = ends.every((_, at) => offsets.get(at) === before?.offsets.get(at));
     const changedMs = before && isSame ? before.changedMs : nowMs;
-    const isStuck = nowMs - changedMs >= LONG_WAIT_MS && group!.isManual;
+    const isStuck = nowMs - changedMs >= LONG_WAIT_MS && group!.holdsCommits();
     this.#commits.set(keyOf(topic, ends), { offsets, changedMs, isStuck });
   }
 }

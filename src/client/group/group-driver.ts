@@ -95,7 +95,7 @@ export class GroupDriver {
     const groupProgress = {
       committedOffsets: (topic: string) => this.start.committedOffsets(topic),
       isTransactional: committer !== undefined,
-      isManual,
+      holdsCommits: () => isManual || held.all.some((each) => each.hasBegunRecords),
     };
     const checks = { checkGap: check, checkResponse, groupProgress };
     this.fetcher = new Fetcher(fetching, env, { ...deps, isAssigned: true, ...checks }, held);

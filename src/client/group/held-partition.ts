@@ -153,7 +153,7 @@ export class HeldPartition extends PartitionReader {
 
   override get finishedTo(): number {
     let first = this.position;
-    for (const offsets of [this.#open, this.#again, this.#begun])
+    for (const offsets of [this.#open, this.#again])
       for (const offset of offsets.keys()) first = Math.min(first, offset);
     return first;
   }

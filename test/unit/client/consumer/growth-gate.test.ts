@@ -187,49 +187,28 @@ test('a paused partition holds newer records back until it is resumed', async ()
   expectOrder(seen);
 });
 
-test('members that commit by hand do not wait for each other for ever', async () => {
-  const { newClient, pass, send, run, admin, until, expectOrder } = await grownWorld([2]);
-  const seen = [];
-  for (const _ of [1, 2]) {
-    const member = (await newClient()).consumer({ ...ofTopic, group: 'g', commit: 'manual' });
-    void (async () => {
-      for await (const record of member) seen.push(record);
-    })();
-  }
-  await pass(10_000);
-  await run(send());
-  await run(admin.createPartitions([{ name: 't', totalCount: 5 }]));
-  await run(send());
-  await until(seen);
-  expectOrder(seen);
-});
-
-test('members wait for begun records from before a growth, however long those take', async () => {
-  const { newClient, pass, send, run, admin, until, expectOrder, sleep } = await grownWorld([2]);
-  const seen = [];
-  for (const _ of [1, 2]) {
-    const member = (await newClient()).consumer({ ...ofTopic, group: 'g' });
-    void (async () => {
-      for await (const record of member) {
-        if (Number(record.value) < 18) seen.push(record);
-        else {
-          member.begin(record);
-          const isSlow = record.value === '18' && record.partition === 0;
-          void sleep(isSlow ? 40_000 : 15_000).then(() => {
-            seen.push(record);
-            member.finish(record);
-          });
+test.each(['manual', 'auto'])(
+  'members that hold their commits (%s) do not wait for each other for ever',
+  async (commit) => {
+    const { newClient, pass, send, run, admin, until, expectOrder } = await grownWorld([2]);
+    const seen = [];
+    for (const _ of [1, 2]) {
+      const member = (await newClient()).consumer({ ...ofTopic, group: 'g', commit });
+      void (async () => {
+        for await (const record of member) {
+          if (commit === 'auto' && record.value === '18') member.begin(record);
+          seen.push(record);
         }
-      }
-    })();
-  }
-  await pass(10_000);
-  await run(send());
-  await run(admin.createPartitions([{ name: 't', totalCount: 5 }]));
-  await run(send());
-  await until(seen);
-  expectOrder(seen);
-});
+      })();
+    }
+    await pass(10_000);
+    await run(send());
+    await run(admin.createPartitions([{ name: 't', totalCount: 5 }]));
+    await run(send());
+    await until(seen);
+    expectOrder(seen);
+  },
+);
 
 test('a new queue runs on a grown topic whose older records are gone', async () => {
   const { client, admin, run, pass, send } = await grownWorld([2, 4]);

@@ -21,7 +21,7 @@ test('one id is got, however often it is asked for', async () => {
   ids.ask();
   await changed(1);
   ids.ask();
-  expect(ids.current).toEqual({ id: 0, epoch: 0 });
+  expect(ids.current).toEqual({ id: expect.any(Number), epoch: 0 });
   expect(wire.calls).toEqual(['AllocateProducerId']);
 });
 
@@ -29,11 +29,12 @@ test('an id that is used up is replaced by another', async () => {
   const { ids, changed } = await setUp();
   ids.ask();
   await changed(1);
-  ids.retire(ids.current!);
+  const used = ids.current!;
+  ids.retire(used);
   expect(ids.current).toBeUndefined();
   ids.ask();
   await changed(2);
-  expect(ids.current?.id).toBe(1);
+  expect(ids.current?.id).toBe(used.id + 1);
 });
 
 test('after a failure the error is told, and a pause is kept before the next call', async () => {

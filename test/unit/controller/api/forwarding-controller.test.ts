@@ -21,7 +21,8 @@ test('a node that is not active has the active one do it, and answers in its wor
   expect(told(created)[1]).toContain('b d INVALID_TOPIC_EXCEPTION');
   expect(topicsOf(leader)).toEqual(['a']);
   expect(topicsOf(other)).toEqual(['a']);
-  expect(await cluster.run(forwarding.allocateProducerIds(10))).toBe(0);
+  const first = await cluster.run(forwarding.allocateProducerIds(10));
+  expect(await cluster.run(forwarding.allocateProducerIds(10))).toBe(first + 10);
   const grown = await cluster.run(forwarding.createPartitions([{ name: 'a', totalCount: 3 }]));
   expect(told(grown)).toEqual(['a ok']);
   const altered = forwarding.alterTopicConfigs([{ name: 'a', set: { 'x.y': '1' }, unset: [] }]);

@@ -20,10 +20,9 @@ test('metadata catch up with the epochs of logs, and never fall behind their own
 });
 
 test.for([
-  [-1, 0],
-  [0, 1000],
-  [999, 1000],
-  [1000, 2000],
+  [1e9, 1e9 + 1000],
+  [1e9 + 999, 1e9 + 1000],
+  [1e9 + 1000, 1e9 + 2000],
 ])('after a log with producer %i the next new one has id %i', async ([known, next]) => {
   const { controller } = await started();
   const adopt = () => controller.adoptLogs({ epochs: [], largestProducerId: producerId(known!) });

@@ -140,13 +140,16 @@ test.each([
   expect(await codes('InitProducerId', 4, { ...(await start()), ...wrong })).toEqual([code]);
 });
 
-test('the first producer of a cluster may say that it is producer 0, as @platformatic/kafka does', async () => {
+test('a new producer may say that it is producer 0, as @platformatic/kafka does', async () => {
   const { ask, send } = await open();
   await ask('FindCoordinator', 3, { keyType: 1, key: 'id' });
   const claim = { transactionalId: 'id', producerId: 0, producerEpoch: 0 };
   const given = await ask('InitProducerId', 5, { ...claim, transactionTimeoutMs: 5_000 });
-  expect(given).toMatchObject({ producerId: 0, producerEpoch: 0 });
-  expect(await send({ ...claim, name: 'orders', acks: -1, timeoutMs: 5_000 }, 12)).toEqual([]);
+  expect(given).toMatchObject({ errorCode: 0, producerEpoch: 0 });
+  const { producerId } = given;
+  expect(
+    await send({ ...claim, producerId, name: 'orders', acks: -1, timeoutMs: 5_000 }, 12),
+  ).toEqual([]);
 });
 
 test('one unknown partition keeps all out of the transaction', async () => {

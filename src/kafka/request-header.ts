@@ -19,6 +19,8 @@ export function readRequestHeader(reader: ByteReader): RequestHeader {
  * Accepts text that is not UTF-8, which some clients send as their id. The id is only for display.
  */
 const anyText = new TextDecoder();
+/** The rest is cut. Decoding may triple it, and it must fit into responses as part of a member's id. */
+const MAX_ID_BYTES = 4096;
 
 /**
  * Reads the rest of the header: the client id and the tagged fields. The length of the id is an
@@ -26,7 +28,8 @@ const anyText = new TextDecoder();
  */
 export function readClientId(reader: ByteReader, isFlexible: boolean): string {
   const length = reader.int16();
-  const clientId = length === -1 ? '' : anyText.decode(reader.view(length));
+  const clientId =
+    length === -1 ? '' : anyText.decode(reader.view(length).subarray(0, MAX_ID_BYTES));
   if (isFlexible) skipTags(reader);
   return clientId;
 }

@@ -115,6 +115,20 @@ test.each(['baseTimestamp', 'maxTimestamp'])(
   },
 );
 
+test('nanoseconds that the append time hides are no obstacle', async () => {
+  const world = await importWorld();
+  await world.send('a=1', 'b=2');
+  world.proxy.edits.Fetch = (response) => {
+    for (const batch of splitBatches(fetched(response)[0].records[0])) {
+      const view = new DataView(batch.bytes.buffer, batch.bytes.byteOffset);
+      view.setBigInt64(BatchField.baseTimestamp, BigInt(Date.now()) * 1_000_000n);
+      batch.setLogAppendTime(batch.maxTimestamp);
+    }
+  };
+  await world.finish();
+  expect(await keysOf(world.client)).toEqual(['a', 'b']);
+});
+
 test('ACLs that Varve would refuse are named in words, and the others can be applied', async () => {
   using folder = new TemporaryFolder();
   const world = await importWorld({});

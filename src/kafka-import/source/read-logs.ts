@@ -250,6 +250,7 @@ function wholeBatches(bytes: Uint8Array = new Uint8Array(0)): BatchView[] {
     if (!batch.isCrcValid()) throw new CorruptError('a batch has a wrong checksum');
     if (batch.baseOffset < (batches.at(-1)?.nextOffset ?? 0))
       throw new CorruptError('the offsets of two batches overlap');
+    if (batch.timestampType === 'append') batch.dropUnsafeCreateTime();
     batches.push(batch);
   }
 }

@@ -26,6 +26,11 @@ test('the length of a client id is an int16 also in flexible versions', () => {
   expect(() => readClientId(readerOf('fffe'), false)).toThrow(CorruptError);
 });
 
+test('a long client id is cut, so that responses can repeat it', () => {
+  const reader = readerOf(`7fff${'e9'.repeat(0x7fff)}aa`);
+  expect([Buffer.byteLength(readClientId(reader, false)), reader.remaining]).toEqual([12_288, 1]);
+});
+
 test('an answer begins with the correlation id', () => {
   const headerOf = (isFlexible: boolean) => {
     const writer = new FrameWriter();

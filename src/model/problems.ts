@@ -37,7 +37,7 @@ const kindsOfFaults = {
   'under-replicated': 'error',
   'no-voter-to-spare': 'error',
   'broker-down': 'warning',
-  'broker-silent': 'warning',
+  'broker-silent': 'error',
   'broker-degraded': 'warning',
   'broker-starved': 'warning',
   'clock-wrong': 'warning',

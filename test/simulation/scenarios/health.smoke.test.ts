@@ -54,7 +54,7 @@ test('a node that nobody hears counts as down before it is fenced', async () => 
   const id = ((await world.cluster.controller(1)) % 3) + 1;
   isolate(world.cluster, id);
   expect(kindsOf(await world.problems())).toEqual(
-    expect.arrayContaining(['warning broker-silent', 'error no-voter-to-spare']),
+    expect.arrayContaining(['error broker-silent', 'error no-voter-to-spare']),
   );
   expect(await world.problems()).toContainEqual(
     expect.objectContaining({

@@ -94,13 +94,13 @@ test('a disk that hangs is named', async () => {
   expect(await problems()).toMatchObject([{ kind: 'disk-stalled', nodeIds: [1] }]);
 });
 
-test('a broker that only this client cannot reach is a warning', async () => {
+test('a broker that this client cannot reach fails the check', async () => {
   const { cluster, command } = await world();
   cluster.wires.cut('clients', hostOf(3));
   expect(await command()).toMatchObject({
-    code: 0,
+    code: 1,
     stdout: expect.not.stringContaining('all is well'),
-    stderr: expect.stringMatching(/^warning: broker 3 does not answer from here/),
+    stderr: expect.stringMatching(/^error: broker 3 does not answer from here/),
   });
 });
 

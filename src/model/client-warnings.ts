@@ -8,6 +8,7 @@ export const WARNING_PHRASES = [
   'cannot be reached at the address that it advertises',
   'another node has answered than the wanted one',
   'the client waits for its own cluster',
+  'the client follows the recovered cluster',
   'are full, and it takes no further one',
   'the certificates cannot be reloaded',
   'the password cannot be reloaded',

@@ -85,6 +85,10 @@ export function addQuorum(program: Command, context: CommandContext): void {
     .command('recover')
     .description('make a node the only voter, after the majority was lost for good')
     .argument('<DIR>', 'data directory of a node that is stopped')
+    .option(
+      '--clone',
+      'DIR is a copy, and the original cluster goes on; its clients will not follow',
+    )
     .option('--yes', 'do it; otherwise only say what may be missing')
     .option('--json', 'print JSON')
     .action(async (path, options) => {
@@ -92,16 +96,18 @@ export function addQuorum(program: Command, context: CommandContext): void {
       await SurvivingNode.use(resolve(path), context.env, async (survivor) => {
         const { report } = survivor;
         const node = `node ${report.nodeId}`;
-        if (survivor.isOnlyVoter) {
+        if (survivor.isOnlyVoter && !options.clone) {
           const detail = `${node} is already the only voter of cluster ${report.clusterId}; start it`;
           throw new CommandError(ExitCode.conflict, detail);
         }
         await printResult(context, options, { json: report, text: reportText(report) });
         if (!options.yes) {
-          const detail = `nothing was changed; stop all other nodes, then add --yes to make ${node} the only voter`;
+          const detail = options.clone
+            ? `nothing was changed; add --yes to make this copy of ${node} a cluster of its own`
+            : `nothing was changed; stop all other nodes, then add --yes to make ${node} the only voter, which running clients will follow; if this is a copy and the cluster goes on, add --clone`;
           throw new CommandError(ExitCode.refused, detail);
         }
-        const newClusterId = await survivor.recover();
+        const newClusterId = await survivor.recover(options.clone ? 'clone' : 'successor');
         await printResult(context, options, {
           json: { newClusterId },
           text: nextSteps(report, newClusterId),

@@ -1,20 +1,19 @@
-import { orAbort } from '../../env/abortable.ts';
 import type { ErrorName } from '../../model/errors.ts';
-import { LOWEST_LEVEL, METADATA_VERSION } from '../../model/features.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
-import { errorOfRpcStatus, isOutcome } from '../../rpc/error-message.ts';
+import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import type { Broker, GetCapabilitiesResponse } from '../../rpc/generated/varve/v1/admin.ts';
 import { type CheckedChannel, otherClusterText } from '../../rpc/identity.ts';
 import { call, type Method } from '../../rpc/method.ts';
-import { isRecoveredFrom } from '../../rpc/recovered-cluster-id.ts';
+import { recoveryKindOf } from '../../rpc/recovered-cluster-id.ts';
 import { type Channel, RpcCode, RpcError } from '../../rpc/transport.ts';
 import type { ClientEnv } from '../client-env.ts';
-import { argumentError, closedError, errorOfCall, VarveError } from '../errors.ts';
+import { argumentError, closedError, errorOfCall } from '../errors.ts';
 import { Retry } from '../retry.ts';
 import { BrokerHealth } from './broker-health.ts';
 import { BrokerRoutes, type BrokerRoutesSettings, type HostNode } from './broker-routes.ts';
 import type { LoginTransport } from './client-login.ts';
 import { FenceWatch, REQUEST_WATCH_MS, type Watcher } from './fence-watch.ts';
+import { greet } from './greeting.ts';
 import { MetadataWatch } from './metadata-watch.ts';
 
 export interface BrokerCallOptions {
@@ -35,7 +34,7 @@ export interface BrokerCallOptions {
 
 type AttemptOptions = Pick<BrokerCallOptions, 'timeoutMs' | 'attemptTimeoutMs' | 'signal'>;
 
-/** After this, the first call also tries the next broker, and others ask if theirs is fenced. */
+/** After this, a call asks whether its broker is fenced. */
 const SLOW_MS = 500;
 const WITNESS_TIMEOUT_MS = 1_000;
 /** A broker whose last response is older is probed before a call that could not leave it. */
@@ -44,8 +43,8 @@ const PROBE_TIMEOUT_MS = 5_000;
 /** With less time left, an attempt would only blame a broker that had no chance to answer. */
 const MIN_ATTEMPT_MS = 5;
 /**
- * How long a call looks for its own cluster before it follows one that was recovered from it. That
- * may be a copy for tests, or a mistake, and the client's own nodes may only be restarting.
+ * How long a client looks for its own cluster before it follows one that was recovered from it. That
+ * may be a mistake, and the client's own nodes may only be restarting.
  */
 const SUCCESSOR_WAIT_MS = 10_000;
 
@@ -64,6 +63,8 @@ export class BrokerChannels {
   /** The node that was last known at each address. */
   readonly #nodeAt = new Map<string, number>();
   readonly #respondedAtMs = new Map<string, number>();
+  /** Set while only a successor of the client's cluster answers. */
+  #successorSeen: { readonly sinceMs: number; readonly lastMs: number } | undefined;
   #closed = false;
 
   constructor(settings: BrokerRoutesSettings, env: ClientEnv, transport: LoginTransport) {
@@ -132,8 +133,6 @@ export class BrokerChannels {
     options: BrokerCallOptions,
   ): Promise<Response> {
     const { signal } = options;
-    const maxWaitMs = Math.min(SUCCESSOR_WAIT_MS, options.timeoutMs / 2);
-    let followsAtMs: number | undefined;
     const tried = new Set<string>();
     let refusal: RpcError | undefined;
     for (const retry = new Retry(this.#env, options); ; await retry.pause()) {
@@ -169,11 +168,7 @@ export class BrokerChannels {
         if (!error.status.neverSent) options.onUnsure?.();
         const { errorCode, otherClusterId } = error.status;
         if (errorCode !== undefined || otherClusterId !== undefined) refusal = error;
-        if (otherClusterId !== undefined && this.#isSuccessor(otherClusterId, address)) {
-          const nowMs = this.#env.clock.monotonicMs();
-          followsAtMs ??= nowMs + maxWaitMs;
-          if (nowMs >= followsAtMs) this.#routes.clusterId = otherClusterId;
-        }
+        if (otherClusterId !== undefined) this.#meetOtherCluster(otherClusterId, address);
         // The last attempt may have had too little time to learn the reason.
         const earlier = refusal === error ? undefined : refusal?.message;
         if (retry.isLast || retry.leftMs < MIN_ATTEMPT_MS)
@@ -218,52 +213,22 @@ export class BrokerChannels {
   }
 
   /**
-   * A client's first call. It tries each bootstrap broker once and returns the first response, so
-   * that it fails fast on wrong addresses. The next broker is tried when one fails or is slow, as
-   * it may hang. Later calls start with the broker that answered.
+   * A client's first call, which decides its cluster. Later calls start with the broker that
+   * answered.
    *
    * @throws VarveError UNSUPPORTED_VERSION if the cluster is too old for this client
    */
   async greet(options: BrokerCallOptions): Promise<GetCapabilitiesResponse> {
-    const { bootstrap } = this.#settings;
     const method = adminMethods.getCapabilities;
-    const over = new AbortController();
-    const signal = AbortSignal.any([over.signal, ...(options.signal ? [options.signal] : [])]);
-    const errors: unknown[] = [];
-    const result = Promise.withResolvers<GetCapabilitiesResponse>();
-    const ask = async (at: number): Promise<void> => {
-      const next = (): void => {
-        if (at + 1 < bootstrap.length && !asked.has(at + 1)) void ask(at + 1);
-      };
-      asked.add(at);
-      const headStart = this.#env.timers.after(SLOW_MS, next);
-      try {
-        const channel = this.#routes.at(bootstrap[at]!);
-        const response = await callOnce(channel, method, {}, { ...options, signal });
-        requireLevel(response, bootstrap[at]!);
-        this.#checkCluster(response, channel);
-        result.resolve(response);
-        // The node may advertise another name than the application has given.
-        this.#nodeAt.set(bootstrap[at]!, response.nodeId);
-        this.#hasResponded(bootstrap[at]!);
-      } catch (error) {
-        errors[at] = error;
-        if (!isRetriable(error)) {
-          result.reject(errorOfCall(error, { name: nameOf(method), broker: bootstrap[at]! }));
-        } else if (Object.keys(errors).length === bootstrap.length) {
-          result.reject(unreachable(bootstrap, errors));
-        } else if (!signal.aborted) next();
-      } finally {
-        headStart.cancel();
-      }
-    };
-    const asked = new Set<number>();
-    void ask(0);
-    try {
-      return await orAbort(result.promise, options.signal);
-    } finally {
-      over.abort();
-    }
+    const ask = (address: string, signal: AbortSignal) =>
+      callOnce(this.#routes.at(address), method, {}, { ...options, signal });
+    const { bootstrap } = this.#settings;
+    const { address, response } = await greet(bootstrap, ask, this.#env.timers, options.signal);
+    this.#checkCluster(response, this.#routes.at(address));
+    // The node may advertise another name than the application has given.
+    this.#nodeAt.set(address, response.nodeId);
+    this.#hasResponded(address);
+    return response;
   }
 
   async close(): Promise<void> {
@@ -324,14 +289,21 @@ export class BrokerChannels {
     throw new RpcError({ code: RpcCode.UNAVAILABLE, message, otherClusterId: found });
   }
 
-  /** Whether a cluster was recovered from the client's own. Warns of any other. */
-  #isSuccessor(otherId: string, address: string): boolean {
+  #meetOtherCluster(otherId: string, address: string): void {
     const { clusterId } = this.#routes;
-    if (isRecoveredFrom(otherId, clusterId)) return true;
     // Another call may have followed meanwhile.
-    if (otherId !== clusterId && clusterId !== '')
+    if (otherId === clusterId || clusterId === '') return;
+    if (recoveryKindOf(otherId, clusterId) !== 'successor') {
       this.#routes.warnOfOtherCluster(address, otherId);
-    return false;
+      return;
+    }
+    const nowMs = this.#env.clock.monotonicMs();
+    const before = this.#successorSeen;
+    // Without calls in between, nobody knows whether the client's own cluster was there.
+    const sinceMs =
+      before && nowMs - before.lastMs < SUCCESSOR_WAIT_MS / 2 ? before.sinceMs : nowMs;
+    this.#successorSeen = { sinceMs, lastMs: nowMs };
+    if (nowMs - sinceMs >= SUCCESSOR_WAIT_MS) this.#routes.follow(address, otherId);
   }
 
   #needsProbe(address: string): boolean {
@@ -357,6 +329,7 @@ export class BrokerChannels {
   }
 
   #hasResponded(address: string): void {
+    this.#successorSeen = undefined;
     this.#respondedAtMs.set(address, this.#env.clock.monotonicMs());
     this.#routes.hasResponded(address);
     this.health.responded(address);
@@ -370,28 +343,6 @@ export class BrokerChannels {
   }
 }
 
-/**
- * An older node ignores fields that it does not know: it would erase despite `ifFinished`. A node
- * that is starting answers only once it has the metadata, so its level is the cluster's.
- */
-function requireLevel({ metadataVersions }: GetCapabilitiesResponse, address: string): void {
-  const level = metadataVersions?.level;
-  if (level !== undefined && level >= LOWEST_LEVEL) return;
-  throw new VarveError(
-    'UNSUPPORTED_VERSION',
-    `the cluster at ${address} has ${level === undefined ? `an old ${METADATA_VERSION} that it does not name` : `${METADATA_VERSION} ${level}`}, and this client needs ${LOWEST_LEVEL} or higher; update the nodes to this version of Varve, which raises the level at their first start, or use the client and command of 0.5.0`,
-  );
-}
-
-const unreachable = (addresses: readonly string[], errors: readonly unknown[]): VarveError => {
-  const failures = addresses.map((address, at) => `${address} (${(errors[at] as Error).message})`);
-  return new VarveError(
-    'NETWORK_EXCEPTION',
-    `no broker can be reached at ${failures.join(', ')}${adviceOn(errors)}`,
-    { retriable: true, cause: errors.length === 1 ? errors[0] : new AggregateError(errors) },
-  );
-};
-
 function checkBootstrap(given: unknown): void {
   if (!Array.isArray(given))
     throw argumentError("option `brokers` must be a list, such as ['127.0.0.1:9095']");
@@ -401,19 +352,6 @@ function checkBootstrap(given: unknown): void {
   const at = given.findIndex((address) => typeof address !== 'string');
   if (at >= 0)
     throw argumentError(`option \`brokers[${at}]\` is ${typeof given[at]}; give a HOST:PORT`);
-}
-
-function adviceOn(errors: readonly unknown[]): string {
-  // A broker that has refused was reached, and its message says what to do.
-  if (errors.every(isOutcome)) return '';
-  const says = (pattern: RegExp): boolean => errors.some((error) => pattern.test(`${error}`));
-  if (says(/self-signed|unable to (get|verify)/))
-    return '; give the certificate of its authority in `tls.ca`, as PEM and not as a path';
-  // A full listener closes a connection before any handshake, so it cannot say why.
-  const limits = says(/ECONNRESET|closed the connection at once|disconnected before secure TLS/)
-    ? ' A node also closes connections beyond its max.connections, max.connections.per.ip and state.tls.bytes, and logs that.'
-    : '';
-  return `; are the addresses those of the gRPC listener (port 9095 by default), and does TLS match?${limits}`;
 }
 
 const callOnce = <Request, Response>(

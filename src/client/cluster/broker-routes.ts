@@ -127,6 +127,13 @@ export class BrokerRoutes {
     this.#warn({ address }, `${found}; the client waits for its own cluster; ${advice}`);
   }
 
+  /** From now on only nodes of the recovered cluster take the calls. */
+  follow(address: string, successorId: string): void {
+    const ids = `cluster ${this.clusterId} was recovered as ${successorId}`;
+    this.#warn({ address }, `${ids}; the client follows the recovered cluster`);
+    this.clusterId = successorId;
+  }
+
   /** A fenced broker has no route. Undefined if only the bootstrap addresses may be used. */
   toFenced(broker: Broker): Channel | undefined {
     return this.#settings.loadBalanced ? undefined : this.#connectionAt(this.#addressOf(broker));

@@ -120,7 +120,7 @@ export class CopyGuard {
     if (found === undefined) return undefined;
     const folder = this.#directory;
     return new IdentityError(
-      `${folder} seems to be a copy, and this node does not start: ${found}. If nodes have moved, stop the old ones first. To make a new cluster of a copy, run "varve quorum recover ${folder}", and start it with a list of voters that names only copies`,
+      `${folder} seems to be a copy, and this node does not start: ${found}. If nodes have moved, stop the old ones first. To make a new cluster of a copy, run "varve quorum recover ${folder} --clone", and start it with a list of voters that names only copies`,
     );
   }
 }

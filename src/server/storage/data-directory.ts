@@ -20,7 +20,7 @@ import type { StateBudget } from '../../model/state-budget.ts';
 import { type MetadataMachine, MetadataQuorum, NO_PEERS } from '../../quorum/metadata-quorum.ts';
 import { quorumSettings } from '../../quorum/quorum-config.ts';
 import { DamagedMetadataError } from '../../quorum/storage/damaged-metadata-error.ts';
-import { isRecoveredFrom } from '../../rpc/recovered-cluster-id.ts';
+import { recoveryKindOf } from '../../rpc/recovered-cluster-id.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
 import { stateBudgetOf } from '../state-config.ts';
@@ -168,7 +168,7 @@ export class DataDirectory {
     const { clusterId, nodeId } = this.#identity;
     const [first] = this.quorum.storedRecords();
     const record = first && decodeMetadataRecord(first);
-    if (record?.type !== 'cluster' || !isRecoveredFrom(clusterId, record.clusterId)) return;
+    if (record?.type !== 'cluster' || !recoveryKindOf(clusterId, record.clusterId)) return;
     if (!this.quorum.storedMembers.voters.some(({ id }) => id === nodeId)) return;
     throw new IdentityError(
       `"varve quorum recover" or "varve quorum rejoin" was interrupted in ${this.#options.path}; run it again`,

@@ -9,7 +9,11 @@ import { leaderEpoch, type NodeId, partitionName } from '../../model/ids.ts';
 import { encodeSnapshot } from '../../quorum/peers/snapshot-chunks.ts';
 import { type Configuration, isVoter, type Member } from '../../raft/configuration.ts';
 import type { Position } from '../../raft/entry.ts';
-import { isRecoveredFrom, recoveredClusterId } from '../../rpc/recovered-cluster-id.ts';
+import {
+  type RecoveryKind,
+  recoveredClusterId,
+  recoveryKindOf,
+} from '../../rpc/recovered-cluster-id.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
 import { DataDirectory } from './data-directory.ts';
 
@@ -117,14 +121,14 @@ export class SurvivingNode {
   }
 
   /** Makes this node the only voter. Returns the new id of the cluster. */
-  async recover(): Promise<string> {
+  async recover(kind: RecoveryKind = 'successor'): Promise<string> {
     const { epoch, last } = this.#data.quorum.storage.hardState;
     // Broker epochs are positions, so they skip the gap, too. Nodes that rejoin end before the
     // snapshot, so Raft replaces their whole log.
     const at = { index: last.index + POSITION_GAP, epoch: leaderEpoch(epoch + EPOCH_GAP) };
     const image = recoverImage(this.#image, this.#self.id, at.index);
     const cluster = image.cluster!;
-    const clusterId = recoveredClusterId(cluster.clusterId, this.#env.random);
+    const clusterId = recoveredClusterId(cluster.clusterId, kind, this.#env.random);
     const members = { voters: [this.#self], learners: [] };
     const records = [...encodedRecords({ ...image, cluster: { ...cluster, clusterId } })];
     // No other log reaches this snapshot, so its checksum may begin anew.
@@ -136,7 +140,7 @@ export class SurvivingNode {
   /** @throws Error unless that cluster was recovered from the cluster of this node */
   checkSuccessor(clusterId: string): void {
     const own = this.#image.cluster!.clusterId;
-    if (isRecoveredFrom(clusterId, own)) return;
+    if (recoveryKindOf(clusterId, own) !== undefined) return;
     const node = `node ${this.#self.id}`;
     throw new Error(
       clusterId === own

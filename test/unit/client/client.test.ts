@@ -27,14 +27,14 @@ describe('the level of the cluster', () => {
     [7, 'metadata.version 7'],
     [2, 'metadata.version 2'],
     [undefined, 'an old metadata.version'],
-  ])('%s is refused after one call, with the way on', async (level, named) => {
+  ])('%s is refused without a repeat, with the way on', async (level, named) => {
     const world = await worldAt(level);
     const error = await anotherClient(world).catch((error) => error);
     expect(error).toMatchObject({ code: 'UNSUPPORTED_VERSION', retriable: false });
     expect(error.message).toContain(`the cluster at ${world.cluster.addresses[0]} has ${named}`);
     expect(error.message).toMatch(/needs 8 .*update the nodes.*client and command of 0\.5\.0/);
     await world.pass(5_000);
-    expect(world.wire.calls).toEqual(['GetCapabilities']);
+    expect(world.wire.calls).toEqual(world.cluster.addresses.map(() => 'GetCapabilities'));
   });
 
   test.each([8, 9, 10])('%s is taken', async (level) => {

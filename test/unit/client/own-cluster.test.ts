@@ -46,9 +46,11 @@ async function startOther(cluster: ServerCluster): Promise<string> {
   return clusterId;
 }
 
-async function recover(cluster: ServerCluster, machine: number): Promise<string> {
+async function recover(cluster: ServerCluster, machine: number, kind?): Promise<string> {
   const env = cluster.node(machine).machine.restart();
-  const clusterId = await cluster.run(SurvivingNode.use(DATA_DIR, env, (node) => node.recover()));
+  const clusterId = await cluster.run(
+    SurvivingNode.use(DATA_DIR, env, (node) => node.recover(kind)),
+  );
   cluster.crash(machine);
   return clusterId;
 }
@@ -87,7 +89,16 @@ describe.each([
     expect((await cluster.run(client.admin().describeCluster())).clusterId).toBe(clusterId);
     expect((await cluster.run(send())).offset).toBe(1);
     expect(log.filter(({ message }) => message.includes('its own cluster'))).toEqual([]);
+    expect(log.filter(({ message }) => message.includes('follows the recovered'))).toHaveLength(1);
   });
+});
+
+test('a client with short timeouts follows a recovery, too', async () => {
+  const { cluster, send } = await connected({ requestTimeoutMs: 2_000 });
+  await cluster.stop(1);
+  await recover(cluster, 1);
+  await cluster.run(cluster.start(1));
+  expect((await cluster.run(send())).offset).toBe(1);
 });
 
 test('another cluster carries out no change of a client', async () => {
@@ -110,16 +121,48 @@ test('the logins of another cluster do not end a producer', async () => {
   expect((await cluster.run(waiting)).offset).toBe(1);
 });
 
-test('a name that is wrong for some seconds does not lead a client to a recovered copy', async () => {
-  const { cluster, stale, send, endAt, mislead } = await connected();
+test.each([
+  ['some seconds', 'successor', 5_000],
+  ['a long time', 'clone', 40_000],
+])('a name that is wrong for %s does not lead a client to a %s', async (_, kind, ms) => {
+  const { cluster, client, stale, send, endAt, mislead } = await connected();
   cluster.add(OTHER, cluster.node(1).machine.disk.state.clone());
   cluster.crash(OTHER);
-  await recover(cluster, OTHER);
+  await recover(cluster, OTHER, kind);
   await cluster.run(cluster.start(OTHER, ALONE));
-  await mislead();
-  const waiting = send();
-  await cluster.pass(5_000);
-  stale.clear();
-  await cluster.run(waiting);
-  expect([endAt(1), endAt(OTHER)]).toEqual([2, 1]);
+  for (const _ of [1, 2, 3]) {
+    await mislead();
+    const waiting = send();
+    const probe = client.admin().describeCluster({ timeoutMs: 2_000 });
+    await expect(cluster.run(probe)).rejects.toThrow('leads to cluster');
+    await cluster.pass(ms);
+    stale.clear();
+    await cluster.run(waiting);
+    await cluster.pass(6_000);
+  }
+  expect([endAt(1), endAt(OTHER)]).toEqual([4, 1]);
+});
+
+test('a new client takes the cluster of most of its addresses, and fails in a tie', async () => {
+  const cluster = await ServerCluster.started(1);
+  await startOther(cluster);
+  const ports = { env: cluster.clients.env, transport: cluster.transport };
+  const clusterAt = async (...machines: number[]) => {
+    const client = await openClient({ brokers: machines.map((id) => `${hostOf(id)}:9095`) }, ports);
+    return (await client.admin().describeCluster()).clusterId;
+  };
+  const { clusterId } = cluster.node(2).server!;
+  expect(await cluster.run(clusterAt(OTHER, 2, 3))).toBe(clusterId);
+  await cluster.stop(3);
+  expect(await cluster.run(clusterAt(3, 2))).toBe(clusterId);
+  await expect(cluster.run(clusterAt(OTHER, 2, 3))).rejects.toThrow('different clusters');
+});
+
+test('a cluster that is made anew under its old id gives out other producer ids', async () => {
+  const idOf = async (seed: number) => {
+    const cluster = new ServerCluster(seed, [1]);
+    const server = await cluster.run(cluster.start(1, { 'cluster.id': 'same' }));
+    return await cluster.run(server.broker.services.producerIds.next());
+  };
+  expect(Math.abs((await idOf(1)) - (await idOf(2)))).toBeGreaterThan(10_000);
 });

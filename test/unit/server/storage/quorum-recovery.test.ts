@@ -100,6 +100,18 @@ test('an old majority that returns refuses to start beside the recovered node', 
   expect(cluster.node(1).fatal).toEqual([]);
 });
 
+test('a clone does not keep the voters of its original from starting, and its own can rejoin', async () => {
+  const cluster = await disaster();
+  const clusterId = await survivor(cluster, 1, (node) => node.recover('clone'));
+  await cluster.run(cluster.start(1));
+  await cluster.run(startAll(cluster, 2, 3));
+  expect(await cluster.topics(2)).toContain('later');
+  for (const id of [2, 3]) cluster.crash(id);
+  await rejoin(cluster, 2, clusterId);
+  await cluster.run(cluster.start(2));
+  expect(await cluster.topics(2)).toEqual(['shared', 'single']);
+});
+
 test('a node that was recovered by mistake does not stop a healthy majority', async () => {
   const cluster = await ServerCluster.started(1);
   await cluster.stop(1);

@@ -11,7 +11,7 @@ import { DecodeRetries } from '../consumer/decode-retries.ts';
 import { type Puller, PullIterator } from '../consumer/pull-iterator.ts';
 import { RecordDecoder } from '../consumer/record-decoder.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
-import { closeWith, wholeNumber } from '../options.ts';
+import { closeWith, isHandler, wholeNumber } from '../options.ts';
 import { GroupDriver, placeOf } from './group-driver.ts';
 import { GroupLoop } from './group-loop.ts';
 import { groupSettings } from './group-options.ts';
@@ -63,7 +63,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     second?: Handler<ConsumerRecord<OutputOf<K>, OutputOf<V>>>,
   ): Promise<void> {
     const [options, handler] = typeof first === 'function' ? [{}, first] : [first, second];
-    if (typeof handler !== 'function' || (handler === first && second !== undefined)) {
+    if (!isHandler(handler) || (handler === first && second !== undefined)) {
       throw argumentError(
         'call `run(handler)` or `run(options, handler)`, with a function as the handler',
       );

@@ -11,6 +11,7 @@ import { handled, isPromise } from '../is-promise.ts';
 import { type AppendOption, applyAppend, type Projection } from '../replay/projection.ts';
 import type { KeyCodec } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
+import type { PartialReads } from './partial-reads.ts';
 
 export const ABSENT: TableEntry<never> = Object.freeze({ value: undefined, version: 'none' });
 
@@ -18,6 +19,8 @@ interface Row {
   readonly key: unknown;
   readonly value: unknown;
   readonly version: number;
+  /** The schema has dropped fields of the value. */
+  readonly isPartial: boolean;
 }
 
 /**
@@ -35,6 +38,7 @@ type Rows = Map<string, Row | Unreadable>;
 interface Reading {
   readonly codec: KeyCodec;
   readonly retries: DecodeRetries;
+  readonly partialReads: PartialReads;
   readonly client: { readonly isClosed: boolean };
   isClosed: boolean;
 }
@@ -53,13 +57,14 @@ export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, 
   static async open<KeyInput, Key, Value>(
     topic: KeyedTopic,
     project: Project,
+    partialReads: PartialReads,
     options: { readonly signal?: AbortSignal },
   ): Promise<TableView<KeyInput, Key, Value>> {
     const subject = `opening ${topic.name}`;
     await topic.client.run('read', subject, options, (deadline) => topic.open(deadline));
     const { codec, client } = topic;
     const retries = new DecodeRetries({}, client.deps.env, client.deps.logger);
-    const reading = { codec, client, retries, isClosed: false };
+    const reading = { codec, client, retries, partialReads, isClosed: false };
     const projection = project({
       initial: new Map(),
       // A view shows what `get` finds, so it is whole with whatever the table has.
@@ -91,15 +96,16 @@ export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, 
   }
 
   get(key: KeyInput): TableEntry<Value> {
-    const row = this.#rows.get(this.#reading.codec.key(key).name);
+    const { name } = this.#reading.codec.key(key);
+    const row = this.#rows.get(name);
     if (row === undefined) return ABSENT;
-    const { value, version } = readable(row);
+    const { value, version } = this.#read(name, row);
     return { value: plainCopy(value) as Value, version };
   }
 
   *[Symbol.iterator](): Generator<{ key: Key; value: Value; version: number }, void, undefined> {
-    for (const row of this.#rows.values()) {
-      const { key, value, version } = readable(row);
+    for (const [name, row] of this.#rows) {
+      const { key, value, version } = this.#read(name, row);
       yield { key: key as Key, value: plainCopy(value) as Value, version };
     }
   }
@@ -126,11 +132,12 @@ export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, 
     if (!isOpen(this.#reading)) throw closedError('view');
     return this.#projection.state;
   }
-}
 
-function readable(row: Row | Unreadable): Row {
-  if ('error' in row) throw row.error;
-  return row;
+  #read(name: string, row: Row | Unreadable): Row {
+    if ('error' in row) throw row.error;
+    if (row.isPartial) this.#reading.partialReads.note(name, row.version);
+    return row;
+  }
 }
 
 /** Decodes all records first, so that the view never has a part of an append. */
@@ -160,7 +167,13 @@ function changeOf(record: ConsumerRecord, reading: Reading): Change | Promise<Ch
   const { codec, retries } = reading;
   const { partition, offset } = record;
   if (record.value === null) return undefined;
-  const rowOf = ([key, value]: unknown[]): Row => ({ key, value, version: offset });
+  const stored = { value: record.value };
+  const rowOf = ([key, value]: unknown[]): Row => ({
+    key,
+    value,
+    version: offset,
+    isPartial: codec.hasDropped(stored, value),
+  });
   try {
     const parts = partsOf(record, codec);
     if (!parts.some(isPromise)) return rowOf(parts);

@@ -8,7 +8,7 @@ import type { QueueOptions, WorkOptions } from '../api/queue.ts';
 import type { OutputOf, Serialization } from '../api/serialization.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
-import { closeWith, milliseconds, onlyKnown, text, wholeNumber } from '../options.ts';
+import { closeWith, isHandler, milliseconds, onlyKnown, text, wholeNumber } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import { type Reply, Responder, type ResponderDeps } from '../request/responder.ts';
 import {
@@ -72,8 +72,7 @@ export class Queue<
   ): Promise<void>;
   async run(first: WorkOptions | Handler<never>, second?: Handler<never>): Promise<void> {
     const [options, given] = second === undefined ? [{}, first] : [first as WorkOptions, second];
-    if (typeof given !== 'function')
-      throw argumentError('`run` needs a handler: `run(options, (job) => …)`');
+    if (!isHandler(given)) throw argumentError('`run` needs a handler: `run(options, (job) => …)`');
     onlyKnown<WorkOptions>('`run` of a queue', options, {
       concurrency: true,
       timeoutMs: true,

@@ -16,7 +16,7 @@ import type { Job } from '../group/run/partition-jobs.ts';
 import { RecordRunner } from '../group/run/record-runner.ts';
 import { type RunSettings, runSettings } from '../group/run/run-options.ts';
 import { isPromise } from '../is-promise.ts';
-import { closeWith } from '../options.ts';
+import { closeWith, isHandler } from '../options.ts';
 import type { EncodedRecord, Outbox } from '../producer/outbox.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
 import type { AnyOutgoing } from '../producer/record-encoder.ts';
@@ -60,7 +60,7 @@ export class RunningPipeline {
     deps: GroupDeps & { readonly limits: ProducerLimits },
   ) {
     const { member, run, producer } = splitOptions(options, deps, env.random);
-    if (typeof handler !== 'function')
+    if (!isHandler(handler))
       throw argumentError(
         'call `pipeline(options, (record, out) => …)`, with a function as the handler',
       );
@@ -156,7 +156,9 @@ export class RunningPipeline {
   async #handle(record: AnyRecord, context: HandlerContext): Promise<void> {
     const held = this.#driver.state.held.get(record.topic, record.partition)!;
     const out = new Output(context, this.#transactor.outbox, this.#env);
-    await out.collect(() => this.#handler(record, out));
+    const result: unknown = await out.collect(() => this.#handler(record, out));
+    if (out.records.length === 0 && 'topic' in Object(result) && 'value' in Object(result))
+      throw argumentError('the handler has returned a record; send it with `out.send(record)`');
     const records = out.records.some(isPromise)
       ? await this.#serialized(out)
       : (out.records as EncodedRecord[]);

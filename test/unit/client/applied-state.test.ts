@@ -1,27 +1,23 @@
 import { expect, test } from 'vitest';
-import { clientWorld } from '../../support/client-world.ts';
+import { appliedState } from '../../../src/client/applied-state.ts';
 
-test('with `initial: undefined`, an `apply` that returns nothing for a state fails', async () => {
-  const { client, run, failure } = await clientWorld();
-  await run(client.admin().createEventStore('s'));
-  const store = client.eventStore('s', { value: 'string' });
-  await run(store.append('k', ['placed', 'paid'], { expected: 'none' }));
-  const apply = (order, event) => {
-    if (event === 'placed') return { isPaid: false };
-    order.isPaid = true;
-  };
-  const project = (initial) =>
-    client.projection('s', { value: 'string', initial, apply: (s, r) => apply(s, r.value) });
+const applied = (state, apply) => appliedState(state, apply(state), state);
 
-  const refusal = { code: 'INVALID_ARGUMENT', message: expect.stringMatching('`initial: null`') };
-  expect(await failure(store.entity({ initial: undefined, apply }).load('k'))).toMatchObject(
-    refusal,
-  );
-  expect(await failure(project(undefined).done)).toMatchObject(refusal);
+test.each([
+  [[], (list) => list.push(1)],
+  [{ count: 0 }, (state) => state.count++],
+  [new Set([1]), (set) => set.delete(1)],
+  [{ byId: new Map() }, (state) => state.byId.set(1, 2)],
+])('what a change in place returns by the way does not replace the state %j', (state, apply) => {
+  expect(() => applied(state, apply)).toThrow('return the new state, or nothing');
+});
 
-  const paid = { isPaid: true };
-  expect((await run(store.entity({ initial: null, apply }).load('k'))).state).toEqual(paid);
-  const projection = project(null);
-  await run(projection.caughtUp);
-  expect(projection.state).toEqual(paid);
+test.each([
+  [0, (count) => count + 1, 1],
+  [null, () => true, true],
+  [{ isOpen: true }, () => null, null],
+  [new Map(), (map) => map.set(1, 2), new Map([[1, 2]])],
+  [new Set(), (set) => new Set([...set, 1]), new Set([1])],
+])('the state %j may be replaced', (state, apply, next) => {
+  expect(applied(state, apply)).toEqual(next);
 });

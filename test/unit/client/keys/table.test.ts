@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { z } from 'zod';
 import { keysWorld, threeNodes } from './keys-world.ts';
 
 const ABSENT = { value: undefined, version: 'none' };
@@ -19,6 +20,25 @@ test('put and delete compare versions if they are given one', async () => {
   expect(await run(table.delete('tea', { expected: 1 }))).toMatchObject({ version: 'none' });
   expect(await run(table.get('tea'))).toEqual(ABSENT);
   await run(table.put('tea', 5, { expected: 'none' }));
+});
+
+test.each(['get', 'view'])('a put deletes no fields that %s has dropped', async (how) => {
+  const { client, table, run, failure } = await tableWorld();
+  await run(table.put('ann', { name: 'Ann', email: 'a@example.com' }));
+  await run(table.put('bob', { name: 'Bob' }));
+  const rename = async (key, schema) => {
+    const older = client.table('t', { value: schema });
+    const { value, version } = await (how === 'get' ? older : await older.view()).get(key);
+    await older.put(key, { ...value, name: 'new' }, { expected: version });
+    return (await table.get(key)).value;
+  };
+  const shape = { name: z.string() };
+  expect((await failure(rename('ann', z.object(shape)))).message).toContain('would delete them');
+  expect(await run(rename('bob', z.object(shape)))).toEqual({ name: 'new' });
+  expect(await run(rename('ann', z.looseObject(shape)))).toEqual({
+    name: 'new',
+    email: 'a@example.com',
+  });
 });
 
 test('wrong calls say what would be right', async () => {

@@ -14,6 +14,19 @@ async function pipelineWorld(partitionCount = 1, options: ClusterOptions = {}) {
   return { ...world, start };
 }
 
+test('a handler that returns its result, or is a generator, passes no record', async () => {
+  const { start, send, client, failure, offsets } = await pipelineWorld();
+  await send([1]);
+  const returning = start({}, ({ value }) => ({ topic: 'out', value }));
+  expect((await failure(returning.done)).message).toContain('out.send(record)');
+  async function* generator() {}
+  expect(() => start({}, generator)).toThrow('with a function as the handler');
+  const member = client.consumer({ group: 'g', topics: ['in'] });
+  expect((await failure(member.run(generator))).message).toContain('with a function');
+  expect((await failure(client.queue('q').run(generator))).message).toContain('needs a handler');
+  expect(await offsets()).not.toContain(1);
+});
+
 test('results keep the order of their records, and offsets pass markers and aborted records', async () => {
   const { start, send, pass, run, values, offsets, sleep, leaveOpen, warnings } =
     await pipelineWorld();

@@ -1,20 +1,11 @@
 import type { Growth } from '../../metadata/growths.ts';
-import type { QueueImage } from '../../metadata/queues.ts';
 import { KEYLESS } from '../../queue/job-chunks.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { askBusyKeys, checkUntilDone, nextWaitMs } from './busy-keys.ts';
+import type { BusyKeys } from './growth-answers.ts';
 import type { Offer } from './job-records.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
-
-type BusyKeys = ReadonlySet<number> | undefined;
-
-const SHARED_MS = 100;
-/** By the ends of a growth. A reset makes a new image of the queue, so it gets no older answer. */
-const answers = new WeakMap<
-  QueueImage,
-  WeakMap<readonly number[], { readonly askedMs: number; readonly keys: Promise<BusyKeys> }>
->();
 
 /** The jobs from `offset` on wait if they have one of these keys, or any while those are unknown. */
 interface Barrier {
@@ -81,19 +72,11 @@ export class GrowthGate {
     return this.#deps.replicas.image.topics.get(this.#partition.topicId)?.growths ?? [];
   }
 
-  /** Undefined while they are unknown. The partitions of a broker share a recent answer. */
   #busyKeysBefore(ends: readonly number[]): Promise<BusyKeys> {
-    const nowMs = this.#deps.clock.monotonicMs();
-    const { queue } = this.#owner;
-    if (!answers.has(queue)) answers.set(queue, new WeakMap());
-    const ofQueue = answers.get(queue)!;
-    const known = ofQueue.get(ends);
-    if (known !== undefined && nowMs - known.askedMs < SHARED_MS) return known.keys;
-    const keys = askBusyKeys(this.#owner, this.#deps, this.#partition.topicId, ends).then(
-      ({ isKnown, keyHashes }) => (isKnown ? new Set(keyHashes) : undefined),
-    );
-    ofQueue.set(ends, { askedMs: nowMs, keys });
-    return keys;
+    return this.#deps.growthAnswers.share(this.#owner.queue, ends, async () => {
+      const found = await askBusyKeys(this.#owner, this.#deps, this.#partition.topicId, ends);
+      return found.isKnown ? new Set(found.keyHashes) : undefined;
+    });
   }
 
   async #check(): Promise<boolean> {

@@ -9,6 +9,7 @@ import type { QueueStateService } from '../../rpc/generated/varve/internal/v1/qu
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Erasures } from '../erasures/erasures.ts';
+import type { GrowthAnswers } from './growth-answers.ts';
 import type { LoadLine } from './load-line.ts';
 import type { QueueMeters } from './queue-meters.ts';
 
@@ -45,6 +46,7 @@ export interface QueueDeps {
   readonly replicas: Pick<ReplicaManager, 'image' | 'partition'>;
   readonly memory: QueueMemory;
   readonly loads: LoadLine;
+  readonly growthAnswers: GrowthAnswers;
   /** Of all queues of the node: their reads of the disk, and their copies to dead letters. */
   readonly reads: ReadTurns;
   readonly copies: Semaphore;

@@ -42,6 +42,7 @@ import type { Produce } from '../produce/produce.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
 import { CompactionHolds } from './compaction-holds.ts';
 import { Dispatcher } from './dispatcher.ts';
+import { GrowthAnswers } from './growth-answers.ts';
 import { findLedStarts, ledEnds } from './led-starts.ts';
 import { type LedTopic, ledTopic } from './led-topics.ts';
 import { LoadLine } from './load-line.ts';
@@ -138,6 +139,7 @@ export class Queues implements TopicListener {
     this.#queueDeps = {
       ...deps,
       loads: new LoadLine(deps.background),
+      growthAnswers: new GrowthAnswers(deps.clock),
       reads: readTurns(() => new Semaphore(READS_AT_A_TIME)),
       copies: new Semaphore(COPIES_AT_A_TIME),
       coordinatorOf: async (queueId) => this.#peers.at(await this.coordinator.find(queueId)),

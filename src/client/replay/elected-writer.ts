@@ -13,6 +13,7 @@ import { Fenced, FencedStore, isMistake, type Stored, Unreachable } from './fenc
 import { LagReport, reportUnread } from './lag-report.ts';
 import { type ProjectionDeps, withVersion } from './projection.ts';
 import { checkpointsOf, MissedTombstones } from './replay.ts';
+import { watchSharedDatabase } from './shared-database.ts';
 import { StoredProgress } from './stored-progress.ts';
 import { withCauses } from './wrapped-errors.ts';
 import { type Batch, NO_RECORDS, Retry, reportRefusal, WriteRetries } from './write-retries.ts';
@@ -120,6 +121,15 @@ export class ElectedWriter {
     const election = this.#join();
     this.#progress.begin(places);
     this.#lag.begin(places);
+    watchSharedDatabase({
+      ...this.#deps,
+      group: this.#group,
+      intervalMs: 2 * this.#sessionTimeoutMs,
+      signal: this.#ended,
+      load: () => this.#store.load(),
+      isTrusted: () => this.#progress.isTrustedStandby,
+      fail: (error) => this.#end.abort(error),
+    });
     return election;
   }
 

@@ -54,6 +54,11 @@ export class StoredProgress {
     this.#deps = deps;
   }
 
+  /** Another instance writes, and `caughtUp` has resolved. */
+  get isTrustedStandby(): boolean {
+    return this.#own === undefined && this.#places?.length === 0;
+  }
+
   /** @param places where the partitions end at the start */
   begin(places: readonly LastPlace[]): void {
     this.#places = places;

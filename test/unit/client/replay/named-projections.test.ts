@@ -488,6 +488,23 @@ test.each([
   expect(warnings()).toEqual([expect.stringContaining(text)]);
 });
 
+test('a standby that has caught up fails if the active instance has another database', async () => {
+  const { start, append, run, pass } = await instancesWorld();
+  await append();
+  const first = await start();
+  await run(first.projection.caughtUp);
+  await run(first.projection.close());
+  const other = await start({ store: new MemoryDatabase().store });
+  await run(other.projection.caughtUp);
+  const { projection } = await start();
+  await run(projection.caughtUp);
+  const failed = projection.done.catch((error) => error);
+  await pass(60_000);
+  await append();
+  expect((await run(failed)).message).toContain('writes to another database');
+  expect(other.projection.isActive).toBe(true);
+});
+
 test('a new version whose `clear` is slow keeps its term beside the old one', async () => {
   const { db, env, start, append, run, pass } = await instancesWorld();
   await append();

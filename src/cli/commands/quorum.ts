@@ -96,7 +96,8 @@ export function addQuorum(program: Command, context: CommandContext): void {
       await SurvivingNode.use(resolve(path), context.env, async (survivor) => {
         const { report } = survivor;
         const node = `node ${report.nodeId}`;
-        if (survivor.isOnlyVoter && !options.clone) {
+        // The copy of a node that runs alone is a cluster already, but has its original's id.
+        if (survivor.isOnlyVoter && !(options.clone && report.otherBrokerIds.length === 0)) {
           const detail = `${node} is already the only voter of cluster ${report.clusterId}; start it`;
           throw new CommandError(ExitCode.conflict, detail);
         }
@@ -110,7 +111,7 @@ export function addQuorum(program: Command, context: CommandContext): void {
         const newClusterId = await survivor.recover(options.clone ? 'clone' : 'successor');
         await printResult(context, options, {
           json: { newClusterId },
-          text: nextSteps(report, newClusterId),
+          text: nextSteps(report, newClusterId, options.clone === true),
         });
       });
     });
@@ -162,10 +163,14 @@ What may be missing:
 - All records of the partitions that only other nodes hold: ${list(partitions.elsewhere)}
 `;
 
-const nextSteps = ({ nodeId, otherBrokerIds }: SurvivorReport, clusterId: string): string => `
+const nextSteps = (
+  { nodeId, otherBrokerIds }: SurvivorReport,
+  clusterId: string,
+  isClone: boolean,
+): string => `
 Node ${nodeId} is now the only voter. The cluster has the new id ${clusterId}
 Change cluster.id wherever it is set, and start this node.
-Then do one of these for each other node (${otherBrokerIds.join(', ')}):
+Then do one of these for ${isClone ? 'the copy, never the original, of ' : ''}each other node (${otherBrokerIds.join(', ')}):
 - It has its disk: run "varve quorum rejoin DIR --cluster-id=${clusterId}" there, and start it.
 - Its disk is lost: run "varve broker replace ID", and start it with an empty folder.
 Last, give the voters their votes again: "varve quorum add-voter ID".

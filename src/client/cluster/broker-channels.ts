@@ -222,7 +222,7 @@ export class BrokerChannels {
     const method = adminMethods.getCapabilities;
     const ask = (address: string, signal: AbortSignal) =>
       callOnce(this.#routes.at(address), method, {}, { ...options, signal });
-    const { bootstrap } = this.#settings;
+    const bootstrap = [...new Set(this.#settings.bootstrap)];
     const { address, response } = await greet(bootstrap, ask, this.#env.timers, options.signal);
     this.#checkCluster(response, this.#routes.at(address));
     // The node may advertise another name than the application has given.

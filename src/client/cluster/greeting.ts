@@ -17,7 +17,7 @@ interface Greeting {
 /**
  * Finds out which cluster a new client belongs to. One of its addresses may lead to another cluster
  * just now, so it asks all of them, each once. A majority of them decides; without one, those that
- * answer must agree.
+ * answer must agree, and none may refuse the client.
  */
 export async function greet(
   addresses: readonly string[],
@@ -30,10 +30,12 @@ export async function greet(
   const result = Promise.withResolvers<Greeting>();
   const greetings: Greeting[] = [];
   const errors: unknown[] = [];
+  let refusal: unknown;
   let patience: Timer | undefined;
   const decide = (): void => {
     const clusters = new Set(greetings.map(({ response }) => response.clusterId));
-    if (clusters.size === 1) result.resolve(greetings[0]!);
+    if (refusal !== undefined) result.reject(refusal);
+    else if (clusters.size === 1) result.resolve(greetings[0]!);
     else result.reject(clusters.size === 0 ? unreachable(addresses, errors) : disputed(greetings));
   };
   const asked = addresses.map(async (address, at) => {
@@ -43,12 +45,12 @@ export async function greet(
       greetings.push({ address, response });
       const alike = greetings.filter((each) => each.response.clusterId === response.clusterId);
       if (alike.length > addresses.length / 2) result.resolve(alike[0]!);
-      else if (!signal.aborted) patience ??= timers.after(OTHERS_MS, decide);
     } catch (error) {
       errors[at] = error;
-      if (!(error instanceof RpcError && errorOfRpcStatus(error.status).retriable))
-        result.reject(errorOfCall(error, { name: 'GetCapabilities', broker: address }));
+      if (error instanceof RpcError && errorOfRpcStatus(error.status).retriable) return;
+      refusal ??= errorOfCall(error, { name: 'GetCapabilities', broker: address });
     }
+    if (!signal.aborted) patience ??= timers.after(OTHERS_MS, decide);
   });
   void Promise.all(asked).then(decide);
   try {

@@ -158,6 +158,17 @@ test('a new client takes the cluster of most of its addresses, and fails in a ti
   await expect(cluster.run(clusterAt(OTHER, 2, 3))).rejects.toThrow('different clusters');
 });
 
+test('a stranger that refuses a new client counts as one address', async () => {
+  const cluster = await ServerCluster.started(1);
+  cluster.admin = { username: 'root', password: 'a secret of the other cluster' };
+  await startOther(cluster);
+  const ports = { env: cluster.clients.env, transport: cluster.transport };
+  const connect = (...machines: number[]) =>
+    cluster.run(openClient({ brokers: machines.map((id) => `${hostOf(id)}:9095`) }, ports));
+  for (let round = 0; round < 5; round++) await connect(OTHER, 2, 3);
+  await expect(connect(OTHER, 2, 2)).rejects.toThrow('login');
+});
+
 test('a cluster that is made anew under its old id gives out other producer ids', async () => {
   const idOf = async (seed: number) => {
     const cluster = new ServerCluster(seed, [1]);

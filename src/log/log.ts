@@ -30,6 +30,7 @@ import {
 import { DerivedKeys } from './derived/keys/derived-keys.ts';
 import type { KeyIndex } from './derived/keys/key-index.ts';
 import { DerivedProducers } from './derived/producers/derived-producers.ts';
+import { MAY_BE_PARKED } from './derived/producers/producer-states.ts';
 import type { KnownProducer, ProducerTable } from './derived/producers/producer-table.ts';
 import type { OpenTransaction } from './derived/producers/transaction-index.ts';
 import { BadSectorError } from './disk/bad-sectors.ts';
@@ -236,11 +237,18 @@ export class Log {
     return this.#state.producers.check(batch) !== null;
   }
 
-  /** Whether the log has this batch, or one of a later epoch of its producer. */
-  hasPassed(batch: BatchView): boolean {
+  /**
+   * Whether the log has this batch or one of a later epoch of its producer, or cannot tell that yet.
+   * An append of it then adds nothing.
+   */
+  mayHavePassed(batch: BatchView): boolean {
     const verdict = batch.hasProducer ? this.#state.producers.check(batch) : null;
     if (verdict === null) return false;
-    return !('error' in verdict) || verdict.error === Errors.INVALID_PRODUCER_EPOCH;
+    return (
+      verdict === MAY_BE_PARKED ||
+      !('error' in verdict) ||
+      verdict.error === Errors.INVALID_PRODUCER_EPOCH
+    );
   }
 
   hasProducer(id: ProducerId): boolean {

@@ -117,6 +117,14 @@ export class InSyncReplicas {
     return this.#sets.isr.length >= this.#sets.minInSync;
   }
 
+  /**
+   * Whether no replica that may lead next has a record that the leader lacks. With too few in sync,
+   * a former member may lead.
+   */
+  get haveMatched(): boolean {
+    return this.hasMinInSync && this.mayLead.values().every((node) => this.#reports.has(node));
+  }
+
   /** Whether the ISR has a member besides the leader. */
   get hasOthers(): boolean {
     return this.#sets.isr.length > 1;

@@ -299,7 +299,12 @@ export class Produce {
       this.#refuse(pending, refusal ?? REHEARSED);
       return;
     }
-    if (pending.partitionCount !== 0 && !this.#checkRouting(partition, records, pending)) return;
+    const misrouted =
+      pending.partitionCount !== 0 && this.#checkRouting(partition, records, pending);
+    if (misrouted) {
+      this.#refuse(pending, misrouted);
+      return;
+    }
     const acks = origin === 'transaction' ? 'all' : options.acks;
     const overtakes = this.#firstBatches.wouldOvertake(partition, pending.batchId);
     let outcome = overtakes ? OVERTAKES : partition.append(records, origin, acks, pending.content);
@@ -328,20 +333,19 @@ export class Produce {
 
   /**
    * Writers that disagree on the number of partitions would spread a key over two. A repeat is
-   * answered as usual. Another batch may be in the log of any replica that could still lead, so only
-   * a confirmed leader with enough replicas in sync says that it is stored nowhere.
+   * answered as usual. Another batch is stored nowhere once all replicas that may lead have matched
+   * this log: every later leader knows of the growth, too, and refuses a late copy.
    */
-  #checkRouting(partition: Partition, records: Uint8Array, pending: Pending): boolean {
+  #checkRouting(partition: Partition, records: Uint8Array, pending: Pending): Refusal | null {
     const count = this.#countOf(partition.topicPartition.topic, pending);
-    if (count === pending.partitionCount) return true;
+    if (count === pending.partitionCount) return null;
     const first = firstOfProducer(records);
-    if (first !== undefined && partition.log.hasPassed(first)) return true;
-    const detail = `the keys were routed by ${pending.partitionCount} partitions, and this broker knows ${count}`;
-    const refuse = (isFinal: boolean): void =>
-      this.#refuse(pending, { error: isFinal ? KEYS_MOVED : Errors.STALE_METADATA, detail });
-    if (count < pending.partitionCount || !partition.inSync?.hasMinInSync) refuse(false);
-    else partition.isConfirmedLeader().then(refuse, pending.request.response.reject);
-    return false;
+    if (first !== undefined && partition.log.mayHavePassed(first)) return null;
+    const isFinal = count > pending.partitionCount && partition.inSync?.haveMatched;
+    return {
+      error: isFinal ? KEYS_MOVED : Errors.STALE_METADATA,
+      detail: `the keys were routed by ${pending.partitionCount} partitions, and this broker knows ${count}`,
+    };
   }
 
   /** The number of a topic's partitions; that of the writer if this broker knows none. */

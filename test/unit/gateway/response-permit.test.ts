@@ -55,6 +55,20 @@ test('a permit that has grown holds up the others', async () => {
   expect(await news()).toBe('b');
 });
 
+test('it also holds up those that have a permit, and they wait without one', async () => {
+  const { ask, news } = permits();
+  const [large, other] = [ask('a'), ask('b')];
+  expect(await news()).toBe('a,b');
+  large.grow(100 * MIB);
+  expect([large.tryTake(MIB), other.tryTake(MIB)]).toEqual([true, false]);
+  const taken = other.take(MIB);
+  await news(1_000);
+  expect([other.isTaken, other.bytes]).toEqual([false, 0]);
+  large.end();
+  await taken;
+  expect(other.bytes).toBe(MIB);
+});
+
 test('a turn ends when its time is up, and the only answer of a program has longer', async () => {
   const { ask, news } = permits();
   for (const permit of [...'aabc'].map((program) => ask(program))) permit.leave(MIB);
@@ -199,25 +213,4 @@ test('a permit counts for what its batch has decompressed to', async () => {
   using grow = vi.spyOn(ResponsePermit.prototype, 'grow');
   await ask('read', { limit: 1 });
   expect(Math.max(...grow.mock.calls.flat())).toBeGreaterThan(5e6);
-});
-
-test('readers that have fetched a small batch together decompress it one after the other', async () => {
-  const settings = { 'queued.max.request.bytes': `${32 * MIB}` };
-  const { begin, root, run, pass } = await gatewayWorld(1, { nodes: 1, settings });
-  const producer = root.producer({ compression: 'zstd', batchBytes: 8 * MIB, value: 'string' });
-  await run(producer.sendBatch(numbers(50).map(() => ({ topic: 't', value: 'a'.repeat(1e5) }))));
-  const [open, counts] = [new Set(), []];
-  const { grow, leave } = ResponsePermit.prototype;
-  using _grow = vi.spyOn(ResponsePermit.prototype, 'grow').mockImplementation(function (bytes) {
-    if (bytes > 5e6) counts.push(open.add(this).size);
-    grow.call(this, bytes);
-  });
-  using _leave = vi.spyOn(ResponsePermit.prototype, 'leave').mockImplementation(function (bytes) {
-    open.delete(this);
-    leave.call(this, bytes);
-  });
-  const reads = numbers(8).map(() => begin('read', { limit: 1 }));
-  await pass(500);
-  expect(counts).toEqual(Array(8).fill(1));
-  for (const { records } of await run(Promise.all(reads))) expect(records).toHaveLength(1);
 });

@@ -32,22 +32,6 @@ function frameOf(bytes: number): Buffer {
   return frame;
 }
 
-test('connections share the windows, and a busy one among idle ones gets a whole one', async () => {
-  const { listener } = await openGrpc({ memory: memoryOf(64 * MIB) });
-  const first = await rawCall(listener.address);
-  await until('one connection has the usual window', () => first.windowKib() === 2048);
-  const all = [first];
-  while (all.length < 16) all.push(await rawCall(listener.address));
-  await until('all have their share', () => all.every(({ windowKib }) => windowKib() === 256));
-  // A slow round trip widens the window further, and it may be over between two looks.
-  const windows = [];
-  first.session.on('remoteSettings', () => windows.push(first.windowKib()));
-  first.call.write(Buffer.concat([frameOf(MIB), Buffer.alloc(MIB)]));
-  await until('the busy one has more', () => windows.some((kib) => kib >= 2048));
-  expect(all[1].windowKib()).toBe(256);
-  await until('it is idle again', () => first.windowKib() === 256);
-});
-
 test('many large messages at once all arrive, although few fit into the memory', async () => {
   const memory = memoryOf(12 * MIB);
   const { connect, streams } = await openGrpc({ memory });
@@ -72,6 +56,22 @@ test('so do they if their first parts alone would fill it', async () => {
   const hasAll = ({ messages }) => messages.length === 1;
   await until('all have arrived', () => streams.every(hasAll) || closes().length > 0);
   expect(closes().map(({ message }) => message)).toEqual([]);
+});
+
+test('connections share the windows, and a busy one among idle ones gets a whole one', async () => {
+  const { listener } = await openGrpc({ memory: memoryOf(64 * MIB) });
+  const first = await rawCall(listener.address);
+  await until('one connection has the usual window', () => first.windowKib() === 2048);
+  const all = [first];
+  while (all.length < 16) all.push(await rawCall(listener.address));
+  await until('all have their share', () => all.every(({ windowKib }) => windowKib() === 256));
+  // A slow round trip widens the window further, and it may be over between two looks.
+  const windows = [];
+  first.session.on('remoteSettings', () => windows.push(first.windowKib()));
+  first.call.write(Buffer.concat([frameOf(MIB), Buffer.alloc(MIB)]));
+  await until('the busy one has more', () => windows.some((kib) => kib >= 2048));
+  expect(all[1].windowKib()).toBe(256);
+  await until('it is idle again', () => first.windowKib() === 256);
 });
 
 test('while memory is short, a sender that stops halfway loses its turn', async () => {

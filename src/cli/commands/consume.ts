@@ -1,13 +1,12 @@
 import { type Command, Option } from 'commander';
 import { SHOWING_RECORDS } from '../../client/consumer/consumer-options.ts';
 import type { Client } from '../../client/main.ts';
-import { secondsMistake } from '../../codec/schedule-input.ts';
 import type { Timer } from '../../env/ports.ts';
 import { addConnection, addLineFormat, type OptionsOf } from '../arguments/declare.ts';
 import { anyNumber, someText, startPosition, wholeNumber } from '../arguments/option-values.ts';
 import { clientPosition, START_POSITION_FORMS } from '../arguments/start-position.ts';
+import { checkStart } from '../cluster/check-start.ts';
 import { withClient } from '../cluster/connection.ts';
-import { LEADERS_TIMEOUT_MS } from '../cluster/topic-offsets.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { ChunkedOutput } from '../output/chunked-output.ts';
@@ -181,29 +180,4 @@ class WaitingNotice {
   end(): void {
     this.#timer?.cancel();
   }
-}
-
-/** An offset beyond the end would silently read nothing. It may have been meant as a time. */
-async function checkStart(
-  topic: string,
-  { from, partition: only }: ConsumeOptions,
-  client: Client,
-  signal: AbortSignal,
-): Promise<void> {
-  if (typeof from !== 'object' || !('offset' in from)) return;
-  const admin = client.admin();
-  const { partitions } = await admin.describeTopic(topic, { signal });
-  const asked = partitions.filter(({ partition }) => only === undefined || partition === only);
-  const ends = await admin.listOffsets(
-    asked.map(({ partition }) => ({ topic, partition, at: 'latest' })),
-    { signal, timeoutMs: LEADERS_TIMEOUT_MS },
-  );
-  const last = Math.max(
-    ...ends.map(({ offset, error }) => (error === undefined ? offset : Infinity)),
-  );
-  if (asked.length === 0 || from.offset <= last) return;
-  throw new CommandError(
-    ExitCode.refused,
-    `${topic} ends at offset ${last}, before ${from.offset}; if that is a time, write ${from.offset * (secondsMistake('', from.offset) ? 1000 : 1)}ms`,
-  );
 }

@@ -4,6 +4,7 @@ import { fileCheckpoints } from '../../client/replay/checkpoint-stores.ts';
 import { addConnection, addLineFormat } from '../arguments/declare.ts';
 import { someText, startPosition } from '../arguments/option-values.ts';
 import { clientPosition } from '../arguments/start-position.ts';
+import { checkStart } from '../cluster/check-start.ts';
 import { withClient } from '../cluster/connection.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -46,6 +47,11 @@ export function addReplay(program: Command, context: CommandContext): void {
     const store =
       options.checkpoint === undefined ? undefined : fileCheckpoints<null>(options.checkpoint);
     const saved = await store?.load();
+    if ((saved?.state ?? null) !== null)
+      throw new CommandError(
+        ExitCode.refused,
+        `${options.checkpoint} holds the state of a projection, which this command would overwrite; give another file`,
+      );
     const output = new ChunkedOutput(context.output);
     let printed: Checkpoint | undefined;
     let savedMs = clock.monotonicMs();
@@ -60,6 +66,7 @@ export function addReplay(program: Command, context: CommandContext): void {
     };
     await withClient(context, options, async (client) => {
       await tellOffline(client, context, topic);
+      if (!saved) await checkStart(topic, { from }, client, context.signal);
       if (options.untilEnd) {
         // A replay catches up at an open transaction. This read waits for those that are open.
         const { signal } = context;

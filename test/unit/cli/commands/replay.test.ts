@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterAll, expect, test } from 'vitest';
 import { Interrupted } from '../../../../src/cli/exit-code.ts';
+import { fileCheckpoints } from '../../../../src/client/main.ts';
 import { varveAtBroker } from '../at-broker.ts';
 import { BrokenPipe, Captured } from '../run-varve.ts';
 
@@ -32,6 +33,25 @@ test('each run prints what has come since the checkpoint', async () => {
   expect(await untilEnd()).toMatchObject({ code: 0, stdout: '' });
   await send('d');
   expect((await untilEnd('--from', '1')).stdout).toBe('d\n');
+});
+
+test('a start beyond the end, and the file of a projection, are refused', async () => {
+  const { untilEnd } = await topicWith('traps', 'a');
+  expect((await untilEnd('--from', '1700000000')).stderr).toContain('write 1700000000000ms');
+  const store = fileCheckpoints(`${folder}/traps`);
+  const count = client.projection('traps', {
+    initial: 0,
+    apply: (n) => n + 1,
+    store,
+    onIncomplete: 'warn',
+  });
+  await count.caughtUp;
+  await count.close();
+  expect(await untilEnd()).toMatchObject({
+    code: 4,
+    stderr: expect.stringContaining('projection'),
+  });
+  expect((await store.load()).state).toBe(1);
 });
 
 test('it goes on live, and Ctrl-C saves the position', async () => {

@@ -155,6 +155,13 @@ function isParsed(given: unknown, output: unknown): boolean {
 export const dropsFields = (input: unknown, output: unknown): boolean =>
   !isSamePlainJson(input, output) && differences(input, output).some(({ is }) => is === undefined);
 
+/** Unlike `dropsFields`, false for a schema that may have moved them to others, or drops only nulls. */
+export function stripsFields(input: unknown, output: unknown): boolean {
+  const found = isSamePlainJson(input, output) ? [] : differences(input, output);
+  const addsFields = found.some(({ was }) => was === undefined);
+  return !addsFields && found.some(({ was, is }) => is === undefined && was !== null);
+}
+
 const isSameJson = (one: unknown, other: unknown): boolean =>
   lostInJson(one) === undefined &&
   lostInJson(other) === undefined &&

@@ -80,7 +80,8 @@ export const hasDropped = (
   serialization: Serialization,
   bytes: Uint8Array,
   decoded: unknown,
-): boolean => isSchema(serialization) && dropsFields(decodeJson(bytes), decoded);
+  drops: typeof dropsFields = dropsFields,
+): boolean => isSchema(serialization) && drops(decodeJson(bytes), decoded);
 
 export type Encoder = (value: unknown) => Uint8Array | Promise<Uint8Array>;
 export type Decoder = (bytes: Uint8Array) => unknown;

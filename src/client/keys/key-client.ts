@@ -15,6 +15,7 @@ import { firstTimes } from '../warnings.ts';
 import { AppendList } from './append-list.ts';
 import { KeyRouter } from './key-router.ts';
 import { KeyedMutex } from './keyed-mutex.ts';
+import { PartialReads } from './partial-reads.ts';
 
 /**
  * A table keeps the id of a write for 10 minutes. The client must have stopped repeating the write
@@ -45,6 +46,7 @@ export class KeyClient {
   readonly commandMutex: KeyedMutex = new KeyedMutex();
   /** The `apply` whose states are the snapshots of a topic, name, schema and hash. */
   readonly snapshotUsers: Map<string, unknown> = new Map();
+  readonly partialReads: PartialReads = new PartialReads();
   /** By key name. A list is here while it has appends. */
   readonly appendLists: Map<string, AppendList> = new Map();
   readonly #running = { read: new Slots<Deadline>(), write: new Slots<Deadline>() };

@@ -4,6 +4,7 @@ import type { EventHeaders, KeyedOptions } from '../api/keys.ts';
 import type { Serialization } from '../api/serialization.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
+import { stripsFields } from '../json-encoders.ts';
 import { headersOf } from '../producer/record-encoder.ts';
 import {
   causeOf,
@@ -152,6 +153,11 @@ export class KeyCodec {
   /** Whether the schema has left out a field when it made `decoded` of a record. */
   hasDropped({ value }: Pick<KeyRecord, 'value'>, decoded: unknown): boolean {
     return value !== undefined && hasDropped(this.#serialization, value, decoded);
+  }
+
+  /** The same, but only if it has not made other fields of it, as an upcast does. */
+  hasStripped({ value }: Pick<KeyRecord, 'value'>, decoded: unknown): boolean {
+    return value !== undefined && hasDropped(this.#serialization, value, decoded, stripsFields);
   }
 
   unreadable(failure: unknown, partition: number, offset: number): VarveError {

@@ -5,7 +5,7 @@ import { type Key, shownKey } from './key-codec.ts';
 const MAX_KEYS = 50_000;
 
 /**
- * The values of a table that its schema has read without some of their fields. A `put` that builds
+ * The values of a client's tables that a schema has read without some of their fields. A `put` that builds
  * on one would delete those, and a newer version of the service may have written them.
  */
 export class PartialReads {
@@ -13,7 +13,12 @@ export class PartialReads {
   #newer = new Map<string, number>();
   #older = new Map<string, number>();
 
-  note(name: string, version: number): void {
+  /** The newest read of a key counts, as a client may have several schemas for one table. */
+  note(name: string, version: number, isPartial: boolean): void {
+    if (!isPartial) {
+      for (const each of [this.#newer, this.#older]) each.delete(name);
+      return;
+    }
     if (this.#newer.size >= MAX_KEYS) [this.#older, this.#newer] = [this.#newer, new Map()];
     this.#newer.set(name, version);
   }

@@ -38,8 +38,7 @@ type Rows = Map<string, Row | Unreadable>;
 interface Reading {
   readonly codec: KeyCodec;
   readonly retries: DecodeRetries;
-  readonly partialReads: PartialReads;
-  readonly client: { readonly isClosed: boolean };
+  readonly client: { readonly isClosed: boolean; readonly partialReads: PartialReads };
   isClosed: boolean;
 }
 
@@ -57,14 +56,13 @@ export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, 
   static async open<KeyInput, Key, Value>(
     topic: KeyedTopic,
     project: Project,
-    partialReads: PartialReads,
     options: { readonly signal?: AbortSignal },
   ): Promise<TableView<KeyInput, Key, Value>> {
     const subject = `opening ${topic.name}`;
     await topic.client.run('read', subject, options, (deadline) => topic.open(deadline));
     const { codec, client } = topic;
     const retries = new DecodeRetries({}, client.deps.env, client.deps.logger);
-    const reading = { codec, client, retries, partialReads, isClosed: false };
+    const reading = { codec, client, retries, isClosed: false };
     const projection = project({
       initial: new Map(),
       // A view shows what `get` finds, so it is whole with whatever the table has.
@@ -135,7 +133,7 @@ export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, 
 
   #read(name: string, row: Row | Unreadable): Row {
     if ('error' in row) throw row.error;
-    if (row.isPartial) this.#reading.partialReads.note(name, row.version);
+    this.#reading.client.partialReads.note(name, row.version, row.isPartial);
     return row;
   }
 }
@@ -172,7 +170,7 @@ function changeOf(record: ConsumerRecord, reading: Reading): Change | Promise<Ch
     key,
     value,
     version: offset,
-    isPartial: codec.hasDropped(stored, value),
+    isPartial: codec.hasStripped(stored, value),
   });
   try {
     const parts = partsOf(record, codec);

@@ -10,7 +10,6 @@ import { Append, checkedExpected, writeNames } from './append.ts';
 import { type Key, type PendingBytes, shownKey } from './key-codec.ts';
 import { POLLS } from './key-stream.ts';
 import type { KeyedTopic, Page } from './keyed-topic.ts';
-import { PartialReads } from './partial-reads.ts';
 import { ABSENT, type Project, TableView } from './table-view.ts';
 
 const getNames = { stale: true, signal: true, timeoutMs: true };
@@ -22,7 +21,6 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
 {
   readonly #topic: KeyedTopic;
   readonly #project: Project;
-  readonly #partialReads = new PartialReads();
 
   /** `Client.table` makes tables. */
   constructor(topic: KeyedTopic, project: Project) {
@@ -87,7 +85,7 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<TableView<InputOf<K>, OutputOf<K>, OutputOf<V>>> {
     onlyKnown('`view`', options, { signal: true });
-    return await TableView.open(this.#topic, this.#project, this.#partialReads, options);
+    return await TableView.open(this.#topic, this.#project, options);
   }
 
   async #get(key: Key, options: GetOptions): Promise<TableEntry<OutputOf<V>>> {
@@ -103,8 +101,8 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
     if (record === undefined) return ABSENT;
     const decoded = this.#topic.codec.valueOf(record, partition);
     const value = (await abortable(decoded, signal)) as OutputOf<V>;
-    if (this.#topic.codec.hasDropped(record, value))
-      this.#partialReads.note(key.name, record.offset);
+    const { client, codec } = this.#topic;
+    client.partialReads.note(key.name, record.offset, codec.hasStripped(record, value));
     return { value, version: record.offset };
   }
 
@@ -116,7 +114,7 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
     // An `expected` that is undefined by mistake must not switch the check off.
     const expected = 'expected' in options ? checkedExpected(options.expected) : 'any';
     const change = { key: this.#topic.codec.key(key), expected, values: [value] };
-    if (value !== undefined) this.#partialReads.checkPut(change.key, expected);
+    if (value !== undefined) this.#topic.client.partialReads.checkPut(change.key, expected);
     const { written, versions } = await Append.run(this.#topic, [change], options);
     if ((versions.get(change.key.name) === 'none') === (value === undefined)) return written;
     throw argumentError(

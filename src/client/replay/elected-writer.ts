@@ -124,7 +124,6 @@ export class ElectedWriter {
     watchSharedDatabase({
       ...this.#deps,
       group: this.#group,
-      intervalMs: 2 * this.#sessionTimeoutMs,
       signal: this.#ended,
       load: () => this.#store.load(),
       isTrusted: () => this.#progress.isTrustedStandby,

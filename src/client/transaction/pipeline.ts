@@ -32,6 +32,9 @@ import { ResultSizes } from './result-sizes.ts';
 import { requireUnscheduled } from './transactional-producer.ts';
 import { Transactor } from './transactor.ts';
 
+const isOutgoing = (given: unknown): boolean =>
+  'topic' in Object(given) && 'value' in Object(given);
+
 type AnyHandler = PipelineHandler<AnyRecord, unknown, unknown>;
 
 /**
@@ -157,7 +160,7 @@ export class RunningPipeline {
     const held = this.#driver.state.held.get(record.topic, record.partition)!;
     const out = new Output(context, this.#transactor.outbox, this.#env);
     const result: unknown = await out.collect(() => this.#handler(record, out));
-    if (out.records.length === 0 && 'topic' in Object(result) && 'value' in Object(result))
+    if (out.records.length === 0 && [result].flat().some(isOutgoing))
       throw argumentError('the handler has returned a record; send it with `out.send(record)`');
     const records = out.records.some(isPromise)
       ? await this.#serialized(out)

@@ -37,8 +37,11 @@ export const OUTBOX_TABLES: string[] = [
 /** The record is sent if, and only if, the transaction commits. */
 export async function addToOutbox(
   tx: Sql,
-  { topic, key, value }: { topic: string; key: string; value: unknown },
+  { topic, key, value, ...rest }: { topic: string; key: string; value: unknown },
 ): Promise<void> {
+  // Readers would take `null` for a deletion.
+  if (value === null || Object.keys(rest).length > 0)
+    throw new TypeError('the outbox takes only a topic, a key, and a value that is not null');
   // The insert takes this lock anyway. Unlike the insert, it fails outside a transaction.
   await tx.query('LOCK outbox IN ROW EXCLUSIVE MODE');
   const insert = 'INSERT INTO outbox (topic, key, value) VALUES ($1, $2, $3)';

@@ -29,7 +29,9 @@ test.each(['get', 'view'])('a put deletes no fields that %s has dropped', async 
   const rename = async (key, schema) => {
     const older = client.table('t', { value: schema });
     const { value, version } = await (how === 'get' ? older : await older.view()).get(key);
-    await older.put(key, { ...value, name: 'new' }, { expected: version });
+    await client
+      .table('t', { value: schema })
+      .put(key, { ...value, name: 'new' }, { expected: version });
     return (await table.get(key)).value;
   };
   const shape = { name: z.string() };
@@ -39,6 +41,19 @@ test.each(['get', 'view'])('a put deletes no fields that %s has dropped', async 
     name: 'new',
     email: 'a@example.com',
   });
+});
+
+test('a put may build on a value that its schema has upcast', async () => {
+  const { client, table, run } = await tableWorld();
+  await run(table.put('tea', { euros: 2 }));
+  const schema = z.union([
+    z.object({ cents: z.number() }),
+    z.object({ euros: z.number() }).transform(({ euros }) => ({ cents: 100 * euros })),
+  ]);
+  const newer = client.table('t', { value: schema });
+  const { value, version } = await run(newer.get('tea'));
+  await run(newer.put('tea', { cents: value.cents + 1 }, { expected: version }));
+  expect((await run(table.get('tea'))).value).toEqual({ cents: 201 });
 });
 
 test('wrong calls say what would be right', async () => {

@@ -499,8 +499,8 @@ test('a standby that has caught up fails if the active instance has another data
   const { projection } = await start();
   await run(projection.caughtUp);
   const failed = projection.done.catch((error) => error);
-  await pass(60_000);
   await append();
+  await pass(60_000);
   expect((await run(failed)).message).toContain('writes to another database');
   expect(other.projection.isActive).toBe(true);
 });

@@ -70,7 +70,8 @@ export class TrialStops {
   async #lastingHarm(): Promise<string | undefined> {
     const { world } = this.#stage;
     const survey = async () => {
-      await using client = await connected(world.scene);
+      const { admin } = world.cluster;
+      await using client = await connected(world.scene, admin && { auth: admin });
       return await client.admin().surveyCluster();
     };
     for (const endMs = world.nowMs + PATIENCE_MS; ; await world.cluster.pass(STEP_MS)) {

@@ -208,19 +208,19 @@ test('paused connections together keep only a share of the memory, and the oldes
   expect(memory.unread.size).toBe(0);
 });
 
-test('responses that stay unread while memory is short soon end their connections, but for the last', async () => {
+test('responses that stay unread while memory is short soon end their connections, but for the oldest', async () => {
   const world = await BrokerWorld.open({ 'queued.max.request.bytes': '1MiB' });
-  const each = [new ConnectionWorld(world), new ConnectionWorld(world)];
+  const each = Array.from({ length: 8 }, () => new ConnectionWorld(world));
   for (const one of each) {
     Object.assign(one.wire, { isFull: true, isSlow: true });
     await one.send(one.frame('Overlap', 1, LARGE_TEXT));
     await one.end(1);
   }
   await world.pass(7_000);
-  expect(each.map(({ wire }) => wire.end)).toEqual(['open', 'open']);
+  expect(each.map(({ wire }) => wire.end)).toEqual(each.map(() => 'open'));
   world.broker.api.memory.hold(600 * KIB);
   await world.pass(1_500);
-  expect(each.map(({ refused }) => refused)).toEqual([['queued.max.request.bytes'], []]);
+  expect([each[0].refused, each.at(-1).refused]).toEqual([[], ['queued.max.request.bytes']]);
 });
 
 test('a request that waited for memory in vain is given up, however often it was looked at', async () => {

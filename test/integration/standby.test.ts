@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
-import { expect, test } from 'vitest';
+import { test } from 'vitest';
 import { startBroker } from '../../src/testing/main.ts';
 import { command } from '../support/command.ts';
 import { example } from '../support/examples.ts';
@@ -12,7 +12,7 @@ test.concurrent.for([
   [example('src/manual/operating/standby.md', 'Switch sites without loss'), 'second\nlate\n'],
 ] as const)(
   'a standby takes over by the commands of the manual, %$',
-  async ([promotion, unread], { onTestFinished }) => {
+  async ([promotion, unread], { expect, onTestFinished }) => {
     using folder = new TemporaryFolder();
     await using active = await startBroker({ topics: { orders: 1 } });
     await using standby = await startBroker();

@@ -41,6 +41,7 @@ export class WorkerProgram {
   #client!: Client;
   #consumer!: GroupConsumer<'string', 'json'>;
   #running = 0;
+  #skipping = 0;
   #closeMs: number | undefined;
 
   constructor(world: ClientWorld, process: Process, id: string, isCalm = false) {
@@ -91,14 +92,16 @@ export class WorkerProgram {
 
   /** Whether the member has finished a partition up to this offset. */
   hasRead(place: TopicPartition, end: number): boolean {
-    return this.#consumer.position(place) === end && this.#running === 0;
+    return this.#consumer.position(place) === end && this.#running + this.#skipping === 0;
   }
 
   #options() {
     const random = this.#random;
     const { plan } = this.#world;
     const skip = async (record: Place): Promise<void> => {
+      this.#skipping++;
       if (random.chance(0.5)) await this.#process.sleep(random.below(50));
+      this.#skipping--;
       if (this.#rarely()) throw new DrawnError('no dead letter');
       this.#pass(record, record.offset + 1);
       this.#world.history.count('unreadable records passed by a function');

@@ -56,6 +56,7 @@ class RequestParser {
     const message = { ...schema.defaults };
     if (reader.take('}')) return message;
     const seen: Field[] = [];
+    let hasNullValue = false;
     do {
       const name = reader.string();
       const field = schema.byName.get(name);
@@ -65,12 +66,20 @@ class RequestParser {
       seen.push(field);
       reader.expect(':');
       const format = name.endsWith(BASE64_SUFFIX) ? 'base64' : this.#format;
-      const storesNull = format === 'json' && field.isValue && !field.isRepeated;
-      if (reader.isAt('n') && !storesNull) yield* reader.source(STEP_BYTES);
+      const isNull = reader.isAt('n');
+      const storesNull = isNull && format === 'json' && field.isValue && !field.isRepeated;
+      hasNullValue ||= storesNull;
+      // JSON writes NaN as null, and in a table no version means no check.
+      if (isNull && field.name === 'expectedVersion')
+        throw mustBe(place, 'a version: -1 for a key without one, or -2 for any');
+      if (isNull && !storesNull) yield* reader.source(STEP_BYTES);
       else if (field.isRepeated) message[field.name] = yield* this.#list(field, format, place);
       else message[field.name] = yield* this.#value(field, format, place);
     } while (reader.take(','));
     reader.expect('}');
+    // Such a record is stored as an append, so event stores and tables take it.
+    if (hasNullValue && typeof message['deduplicationId'] === 'string')
+      throw nullAppended(`${path}.value`);
     return message;
   }
 
@@ -84,8 +93,7 @@ class RequestParser {
         throw new CorruptError(`its lists have more than ${MAX_ENTRIES} entries together`);
       const place = `${path}[${list.length}]`;
       // Only an append has a list of values.
-      if (field.isValue && format === 'json' && reader.isAt('n'))
-        throw new CorruptError(`${place} must not be null; to remove a key, use erase or delete`);
+      if (field.isValue && format === 'json' && reader.isAt('n')) throw nullAppended(place);
       list.push(yield* this.#value(field, format, place));
       if (reader.position - this.#stepStart.position > STEP_BYTES) {
         yield (this.#entries - this.#stepStart.entries) * ENTRY_HEAP_BYTES;
@@ -141,6 +149,10 @@ function fromBase64(text: string, path: string): Buffer {
 
 const mustBe = (path: string, what: string): CorruptError =>
   new CorruptError(`${path} must be ${what}`);
+
+/** Readers would take it for an erasure or a deletion. */
+const nullAppended = (path: string): CorruptError =>
+  new CorruptError(`${path} must not be null; to remove a key, use erase or delete of Append`);
 
 function unknownField({ fields }: Schema, path: string, name: string): CorruptError {
   const known = fields.map((field) => field.name).join(', ');

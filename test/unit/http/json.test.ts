@@ -29,6 +29,13 @@ test.each<[Format, string, string | undefined]>([
 test('an append refuses null, which readers would take for an erasure or a deletion', () => {
   expect(() => parsed('Append', '{"values":[1, null]}', 'json')).toThrow('values[1] must not be');
   expect(parsed('Append', '{"values":[{"a":null},"null"]}', 'json')['values']).toHaveLength(2);
+  expect(() => stored('{"value":null,"deduplicationId":"a"}', 'json')).toThrow('must not be null');
+  expect(stored('{"value":null,"deduplicationId":"a"}', 'text')).toBeUndefined();
+});
+
+test('a null for the expected version does not turn the check off', () => {
+  const body = JSON.stringify({ values: ['a'], expectedVersion: Number.NaN });
+  expect(() => parsed('Append', body, 'text')).toThrow('expectedVersion must be a version');
 });
 
 test.each<[Format, string, string]>([

@@ -39,7 +39,13 @@ test('a cluster that has lost its majority becomes three again, with its records
     code: 4,
     stdout: expect.stringMatching(/What may be missing.*partitions: t-0, t-1, t-2\n/s),
   });
-  const [flag] = /--cluster-id=[\w-]+/.exec((await recover('--yes')).stdout);
+  // Clients would follow a clone that was taken for a successor.
+  expect(await recover('--yes')).toMatchObject({
+    code: 4,
+    stderr: expect.stringMatching(/nothing was changed.*--successor.*--clone/),
+  });
+  expect((await recover('--successor', '--clone', '--yes')).code).toBe(2);
+  const [flag] = /--cluster-id=[\w-]+/.exec((await recover('--successor', '--yes')).stdout);
   await cluster.start(1);
 
   const rejoin = (...flags) => run(['quorum', 'rejoin', cluster.dataDir(3), flag, ...flags]);

@@ -32,7 +32,7 @@ async function succeed(...args: string[]): Promise<string> {
 test.for([2, 3, 5, 7, 8])('the quorum of a cluster of level %i is recovered', async (level) => {
   using fixture = unpack(level);
   await using cluster = await fixture.nodes('cluster');
-  const told = await succeed('quorum', 'recover', cluster.dataDir(1), '--yes');
+  const told = await succeed('quorum', 'recover', cluster.dataDir(1), '--successor', '--yes');
   const [flag] = /--cluster-id=[\w-]+/.exec(told)!;
   for (const id of [2, 3]) await succeed('quorum', 'rejoin', cluster.dataDir(id), flag, '--yes');
   await cluster.start(1, 2, 3);

@@ -196,7 +196,7 @@ test('the only node with newer logs than the metadata is recovered, and not repl
   expect(log).toMatch(/Do not replace this node.*varve quorum recover.*elect --unclean/);
   // After a clean stop the restored nodes would lead without comparing their logs.
   await Promise.all([1, 2].map((id) => cluster.node(id).stop()));
-  const { stdout } = await run(['quorum', 'recover', folder, '--yes']);
+  const { stdout } = await run(['quorum', 'recover', folder, '--successor', '--yes']);
   const [flag] = /--cluster-id=[\w-]+/.exec(stdout);
   await cluster.start(3);
   expect(await cluster.ask(3, 'partition', 'elect', '--unclean', '--yes')).toContain(

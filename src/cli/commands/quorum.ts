@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import type { QuorumDescription } from '../../client/main.ts';
 import { nameList } from '../../model/name-list.ts';
@@ -85,9 +85,12 @@ export function addQuorum(program: Command, context: CommandContext): void {
     .command('recover')
     .description('make a node the only voter, after the majority was lost for good')
     .argument('<DIR>', 'data directory of a node that is stopped')
-    .option(
-      '--clone',
-      'DIR is a copy, and the original cluster goes on; its clients will not follow',
+    .option('--successor', 'the cluster has stopped for good; its clients will follow this one')
+    .addOption(
+      new Option(
+        '--clone',
+        'DIR is a copy, and the original cluster goes on; its clients will not follow',
+      ).conflicts('successor'),
     )
     .option('--yes', 'do it; otherwise only say what may be missing')
     .option('--json', 'print JSON')
@@ -102,10 +105,11 @@ export function addQuorum(program: Command, context: CommandContext): void {
           throw new CommandError(ExitCode.conflict, detail);
         }
         await printResult(context, options, { json: report, text: reportText(report) });
-        if (!options.yes) {
+        // Neither is a safe default: clients must find a successor, and must never write to a clone.
+        if (!options.yes || !(options.clone || options.successor)) {
           const detail = options.clone
             ? `nothing was changed; add --yes to make this copy of ${node} a cluster of its own`
-            : `nothing was changed; stop all other nodes, then add --yes to make ${node} the only voter, which running clients will follow; if this is a copy and the cluster goes on, add --clone`;
+            : `nothing was changed; stop all other nodes, then give --successor --yes to make ${node} the only voter, which running clients will follow; if this is a copy and the cluster goes on, give --clone --yes`;
           throw new CommandError(ExitCode.refused, detail);
         }
         const newClusterId = await survivor.recover(options.clone ? 'clone' : 'successor');

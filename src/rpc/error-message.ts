@@ -69,6 +69,9 @@ export function errorOfRpcStatus(status: RpcStatus): ProtocolError {
   return errorByRpcCode.get(status.code) ?? Errors.UNKNOWN_SERVER_ERROR;
 }
 
+export const isRetriable = (error: unknown): error is RpcError =>
+  error instanceof RpcError && errorOfRpcStatus(error.status).retriable;
+
 /**
  * The abort reason of a call's signal. It is an `ApiError`, as nothing unexpected has happened. All
  * calls share it, as a stack trace is costly.

@@ -1,4 +1,3 @@
-import { partitionForKey } from '../codec/murmur2.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { MAX_ID_BYTES, MAX_LISTED } from '../rpc/api/schedule-service.ts';
 import type { ListedSchedule, ListSchedulesRequest } from '../rpc/generated/varve/v1/schedule.ts';
@@ -8,6 +7,7 @@ import {
   idIn,
   isRepeating,
   placeOf,
+  presentPartition,
   readNullable,
   repeatIn,
   targetIn,
@@ -49,15 +49,15 @@ export function listedOf(
   entry: Uint8Array,
   partitionCount: number,
 ): ListedSchedule {
-  const { partition, isByKey } = placeOf(targetIn(entry));
+  const place = placeOf(targetIn(entry));
   const reader = bodyReaderOf(entry);
   const [key, value] = [readNullable(reader), readNullable(reader)];
   return {
     id: idIn(name),
     dueMs: dueOf(entry),
     repeat: isRepeating(entry) ? repeatIn(entry) : undefined,
-    partition: isByKey && key ? partitionForKey(key, partitionCount) : partition,
-    followsKey: isByKey,
+    partition: presentPartition(place, key, partitionCount),
+    followsKey: place.isByKey,
     key: key && new Uint8Array(key.subarray(0, PREVIEW_BYTES)),
     keyBytes: key?.length ?? 0,
     value: value && new Uint8Array(value.subarray(0, PREVIEW_BYTES)),

@@ -9,6 +9,7 @@ import {
   encodeOutbox,
   entryName,
   hasKey,
+  keyIn,
   type Outbox,
   outboxKey,
   placeOf,
@@ -148,7 +149,7 @@ function pack(
     const { key, body } = entry;
     if (body === null) break;
     const standing = repeats.get(key);
-    const partition = presentPartition(place, body, topic.partitionCount);
+    const partition = presentPartition(place, keyIn(body), topic.partitionCount);
     if (partition !== place.partition) {
       const moved = targetOf(place.topicId, partition, true);
       const value = writeEntry(new ByteWriter(), entry.dueMs, moved, body, standing?.rule);

@@ -1,6 +1,6 @@
 import type { ErrorName } from '../../model/errors.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
-import { errorOfRpcStatus } from '../../rpc/error-message.ts';
+import { errorOfRpcStatus, isRetriable } from '../../rpc/error-message.ts';
 import type { Broker, GetCapabilitiesResponse } from '../../rpc/generated/varve/v1/admin.ts';
 import { type CheckedChannel, otherClusterText } from '../../rpc/identity.ts';
 import { call, type Method } from '../../rpc/method.ts';
@@ -361,9 +361,6 @@ const callOnce = <Request, Response>(
   { timeoutMs, signal }: Pick<BrokerCallOptions, 'timeoutMs' | 'signal'>,
 ): Promise<Response> =>
   call(channel, method, request, { timeoutMs, ...(signal === undefined ? {} : { signal }) });
-
-const isRetriable = (error: unknown): error is RpcError =>
-  error instanceof RpcError && errorOfRpcStatus(error.status).retriable;
 
 const nameOf = (method: { readonly path: string }): string =>
   method.path.slice(method.path.lastIndexOf('/') + 1);

@@ -1,9 +1,8 @@
 import { orAbort } from '../../env/abortable.ts';
 import type { Timer, Timers } from '../../env/ports.ts';
 import { LOWEST_LEVEL, METADATA_VERSION } from '../../model/features.ts';
-import { errorOfRpcStatus, isOutcome } from '../../rpc/error-message.ts';
+import { isOutcome, isRetriable } from '../../rpc/error-message.ts';
 import type { GetCapabilitiesResponse } from '../../rpc/generated/varve/v1/admin.ts';
-import { RpcError } from '../../rpc/transport.ts';
 import { errorOfCall, VarveError } from '../errors.ts';
 
 /** How long the first response waits for those of addresses that hang. */
@@ -47,7 +46,7 @@ export async function greet(
       if (alike.length > addresses.length / 2) result.resolve(alike[0]!);
     } catch (error) {
       errors[at] = error;
-      if (error instanceof RpcError && errorOfRpcStatus(error.status).retriable) return;
+      if (isRetriable(error)) return;
       refusal ??= errorOfCall(error, { name: 'GetCapabilities', broker: address });
     }
     if (!signal.aborted) patience ??= timers.after(OTHERS_MS, decide);

@@ -107,8 +107,8 @@ export interface BrokerDeps extends Pick<TierDeps, 'tierConfig' | 'remoteStore'>
   /** The controller fences a broker that has sent no heartbeat for this long. */
   readonly sessionTimeoutMs: number;
   readonly pauseStats: PauseStats;
-  /** The peers with which TLS fails, each with the reason. */
-  readonly failedHandshakes?: () => ReadonlyMap<NodeId, string>;
+  /** The peers to which this node has no connection, each with the reason. */
+  readonly unreachedPeers?: () => ReadonlyMap<NodeId, string>;
   /** What is wrong with this node's settings, in view of the cluster's. */
   readonly settingProblems?: () => Iterable<Problem>;
   /** Empty if the console is off. */

@@ -18,6 +18,7 @@ const kindsOfSoundNodes = {
   'denial-ignored': 'warning',
   'access-mode-missing': 'error',
   'backup-expiring': 'warning',
+  'peer-unreached': 'error',
   'replicas-not-checked': 'error',
   'repair-not-checked': 'warning',
   'not-checked': 'warning',

@@ -349,7 +349,7 @@ export class Server {
         quorum: metadata.controller,
         metadata: replica,
         events: metadata.events,
-        failedHandshakes: () => this.#peers?.failedHandshakes ?? new Map(),
+        unreachedPeers: () => this.#peers?.unreached ?? new Map(),
         consoleUrl: () => this.consoleUrl,
         settingProblems: () => [
           ...this.#clusterSettings.problems(replica.image),

@@ -69,10 +69,15 @@ function* ofBrokers({ survey, reported }: HealthFacts, remedies: Remedies): Iter
       ),
       nodeIds: [id],
     });
-  for (const each of reported)
-    if (each.kind !== 'not-checked') yield each;
-    // A rolling restart must not go on while that node may have a stopped replica.
-    else if (!absent.includes(each.nodeIds[0]!)) yield problem('replicas-not-checked', each);
+  const isPresent = (id: number): boolean =>
+    !absent.includes(id) && survey.brokers.some(({ nodeId }) => nodeId === id);
+  for (const each of reported) {
+    if (each.kind !== 'not-checked' && each.kind !== 'peer-unreached') yield each;
+    // Absence explains these, and is named above.
+    else if (!each.nodeIds.every(isPresent)) continue;
+    // A rolling restart must not go on while a node may have a stopped replica.
+    else yield each.kind === 'not-checked' ? problem('replicas-not-checked', each) : each;
+  }
   const upgrade = upgradeAdvice(survey.metadataVersion, survey.brokers);
   if (upgrade !== undefined) yield problem('upgrade-unfinished', upgrade);
 }

@@ -28,6 +28,21 @@ test('with two of five voters lost, health fails until its advice is followed', 
   expect(await world.command('topic create u --replication-factor 2')).toMatchObject({ code: 0 });
 });
 
+test('health fails while two followers cannot reach each other, as they could elect nobody', async () => {
+  const world = await running('   ');
+  const leader = await world.cluster.controller(1);
+  const [a, b] = [1, 2, 3].filter((id) => id !== leader);
+  await world.command('topic delete t --yes');
+  world.cluster.wires.cut(hostOf(a), hostOf(b));
+  await world.cluster.pass(5_000);
+  expect(failures(await world.problems())).toMatchObject([
+    { kind: 'peer-unreached', nodeIds: [a, b] },
+    { kind: 'peer-unreached', nodeIds: [b, a] },
+  ]);
+  await world.cluster.stop(a);
+  expect(kindsOf(await world.problems())).not.toContain('error peer-unreached');
+});
+
 /** Node 3 votes, and has no replica. */
 async function withIdleVoter(settings = {}) {
   const world = await running('    ', { 'cluster.repair': 'off', ...settings });
@@ -158,4 +173,18 @@ test('an empty disk is forgotten as soon as the node has its volume again', asyn
   cluster.add(3, volume);
   await world.start(3);
   expect(kindsOf(await world.problems())).not.toContain('warning repair-needed');
+});
+
+test('an address that two nodes advertise serves both, like a load balancer, so health succeeds', async () => {
+  const world = await running('   ');
+  await world.cluster.stop(2);
+  await world.cluster.run(
+    world.cluster.start(2, { 'grpc.advertised.listener': `${hostOf(3)}:9095` }),
+  );
+  await world.cluster.pass(DELAY_MS);
+  await world.command('partition elect');
+  expect((await world.partitions()).map(({ leaderId }) => leaderId)).toContain(2);
+  await world.send('second');
+  expect(await world.count()).toBe(12);
+  expect(failures(await world.problems())).toEqual([]);
 });

@@ -242,6 +242,8 @@ export class KafkaConnectionRun {
       throw new Error(`answered ${wire.answered}, it should be ${this.#expectedResponses()}`);
     }
     this.#note(poison?.poison ?? 'sound');
+    if (!this.#isOver && memory.usedBytes !== 0)
+      throw new Error(`the idle connection holds ${memory.usedBytes} bytes`);
     for (const { id, end } of begun) if (!this.#ended.has(id)) end();
     connection.closed();
     await this.#world.world.pass(1000);

@@ -7,7 +7,7 @@ import { addItem, someText, wholeNumber } from '../arguments/option-values.ts';
 import { DEFAULT_BROKERS, withClient } from '../cluster/connection.ts';
 import type { CommandContext, NodeProcess } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { PORT_STEP, withPortsRaised } from '../process/port-steps.ts';
+import { MAX_PORT, PORT_STEP, portsOf, withPortsRaised } from '../process/port-steps.ts';
 
 /**
  * The listeners of node 1 if the settings say nothing else; those of the next node have ports ten
@@ -21,11 +21,19 @@ const LISTENERS = {
   httpApi: { key: 'http.api.listener', address: '127.0.0.1:9096' },
 } as const;
 
+const GRPC_PORT = portsOf(LISTENERS.grpc.address)[0]!;
+
 const localCommand = (program: Command) =>
   program
     .command('local')
     .description('run a cluster on this machine until it is told to stop, for trying it out')
     .option('--nodes <N>', 'number of nodes', wholeNumber(1, 9), 3)
+    .option(
+      '--port <PORT>',
+      'the gRPC port of node 1; all other ports move with it',
+      wholeNumber(1_024, MAX_PORT),
+      GRPC_PORT,
+    )
     .option('--data-dir <DIR>', 'folder of all their data', someText, 'varve-data')
     .option('--config <FILE>', 'settings for every node, as YAML or JSON')
     .option(
@@ -131,7 +139,7 @@ async function upgrade(
 }
 
 async function planNodes(
-  { nodes: count, dataDir, set = [] }: LocalOptions,
+  { nodes: count, port, dataDir, set = [] }: LocalOptions,
   { env }: CommandContext,
 ): Promise<LocalNode[]> {
   const isLone = (await env.files.stat(join(dataDir, IDENTITY_FILE))) !== undefined;
@@ -150,13 +158,21 @@ async function planNodes(
   }
   // With a custom gRPC port, the HTTP API gets a free port, so that two local clusters do not
   // collide.
-  const isMoved = set.some((item) => item.startsWith(`${LISTENERS.grpc.key}=`));
+  const isMoved =
+    port === GRPC_PORT && set.some((item) => item.startsWith(`${LISTENERS.grpc.key}=`));
   return Array.from({ length: count }, (_, at) => {
     const address = (kind: keyof typeof LISTENERS): string => {
       const { key, address: usual } = LISTENERS[kind];
       const given = set.findLast((item) => item.startsWith(`${key}=`))?.slice(key.length + 1);
       if (kind === 'httpApi' && isMoved && given === undefined) return '127.0.0.1:0';
-      return withPortsRaised(given ?? usual, PORT_STEP * at);
+      const moved = given ?? withPortsRaised(usual, port - GRPC_PORT);
+      const raised = withPortsRaised(moved, PORT_STEP * at);
+      const highest = Math.max(...portsOf(raised));
+      if (highest <= MAX_PORT) return raised;
+      throw new CommandError(
+        ExitCode.badConfig,
+        `node ${at + 1} would need port ${highest} for ${key}, which is above ${MAX_PORT}; give a lower ${given === undefined ? '--port' : 'port'}`,
+      );
     };
     return {
       id: at + 1,

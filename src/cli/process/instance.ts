@@ -9,11 +9,10 @@ import { nodeId } from '../../model/ids.ts';
 import { serverSettings } from '../../server/server-config.ts';
 import { parseVoters } from '../../server/voters.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { PORT_STEP, portsOf, withPortsRaised } from './port-steps.ts';
+import { MAX_PORT, PORT_STEP, portsOf, withPortsRaised } from './port-steps.ts';
 
 type Settings = ReadonlyMap<string, GivenSetting>;
 
-const MAX_PORT = 65_535;
 const LISTENERS = [
   serverSettings.grpcListener,
   serverSettings.grpcAdvertisedListener,

@@ -4,6 +4,8 @@
  */
 export const PORT_STEP = 10;
 
+export const MAX_PORT = 65_535;
+
 /** Port 0, which picks a free one, does not match. */
 const PORT = /(?<=:)0*[1-9]\d*(?=\s*(?:,|$))/g;
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { CommandContext } from '../../../../src/cli/command-context.ts';
-import { Interrupted } from '../../../../src/cli/exit-code.ts';
+import { ExitCode, Interrupted } from '../../../../src/cli/exit-code.ts';
 import { VarveError } from '../../../../src/client/errors.ts';
 import { memoryEnv } from '../../../../src/env/memory-env.ts';
 import { varve } from '../run-varve.ts';
@@ -97,6 +97,29 @@ test('three nodes are told of each other, and of ports and folders of their own'
   expect(started[2]).toEqual(expect.arrayContaining(['127.0.0.1:9112', '127.0.0.1:9115', 'a.b=c']));
   expect(logs).toEqual(['/d/node-1.log', '/d/node-2.log', '/d/node-3.log']);
   expect(stderr).toContain('node 3 has ended with 0; its log is /d/node-3.log\n');
+});
+
+test('--port moves every port of every node, except those that are set', async () => {
+  const { started, readies, ends, spawnNode } = processes();
+  const { asked, connect } = clusterOf(3);
+  const options = ['--port', '19095', '--set', 'kafka.listeners=127.0.0.1:7000'];
+  const finished = varve(['local', '--data-dir', '/d', ...options], { spawnNode, connect });
+  await expect.poll(() => started.length).toBe(3);
+  for (const ready of readies) ready(true);
+  for (const end of ends) end(0);
+  expect((await finished).stdout).toContain('create greetings --brokers 127.0.0.1:19095\n');
+  expect(asked).toEqual([['127.0.0.1:19095', '127.0.0.1:19105', '127.0.0.1:19115']]);
+  expect(started[2]!.join(' ').match(/(?<=127\.0\.0\.1:)\d+/g)).toEqual(
+    // The voters, then peer, gRPC, Kafka, HTTP and the HTTP API.
+    ['19093', '19103', '19113', '19113', '19115', '7020', '19664', '19116'],
+  );
+});
+
+test('a --port that leaves no room for the others starts nothing', async () => {
+  const { started, spawnNode } = processes();
+  const { code, stderr } = await varve(['local', '--port', '64980'], { spawnNode });
+  expect(stderr).toContain('node 2 would need port 65539 for http.listener');
+  expect([code, started]).toEqual([ExitCode.badConfig, []]);
 });
 
 test('listeners can be moved: those given are of the first node', async () => {

@@ -60,6 +60,8 @@ const CONTRADICTIONS = { count: 5, ms: 5000 };
  * granted.
  */
 export const REFUSAL_MS = 1000;
+/** A change is followed by several refreshes, as the broker that answers may lag. */
+const WATCH = { intervalMs: 1_000, refreshes: 3 };
 /** A broker that takes longer is skipped: any other can answer as well. */
 const ATTEMPT_TIMEOUT_MS = 5000;
 
@@ -187,6 +189,23 @@ export class ClusterMetadata {
     return every(this.#env.timers, this.#settings.maxAgeMs, () => {
       this.rotateBroker();
       for (const name of names()) void this.refresh(name);
+    });
+  }
+
+  /**
+   * Refreshes the topics within a second of any change of the cluster's metadata. Returns a
+   * function that stops it.
+   */
+  watch(names: () => readonly string[]): () => void {
+    let seen: unknown;
+    let due = 0;
+    return every(this.#env.timers, WATCH.intervalMs, () => {
+      const wanted = names();
+      if (wanted.length === 0) return;
+      const version = this.#channels.metadataVersion();
+      if (version === undefined || version !== seen) due = WATCH.refreshes;
+      seen = version;
+      if (due-- > 0) for (const name of wanted) void this.refresh(name);
     });
   }
 

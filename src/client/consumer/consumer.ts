@@ -96,6 +96,10 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
         if (refusal) this.#fetcher!.fail(this.#readers.all[0]!, refusal);
       }),
       metadata.keepFresh(() => subscription.keys()),
+      // A program may wait for a projection to reach a record in a new partition.
+      ...(deps.isReplay
+        ? [metadata.watch(() => (this.#fetcher ? [...subscription.keys()] : []))]
+        : []),
       deps.onClosed,
     ];
   }

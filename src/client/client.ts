@@ -12,7 +12,12 @@ import type { GroupConsumerOptions } from './api/group.ts';
 import type { FindOptions, KeyedOptions, StoreOptions } from './api/keys.ts';
 import type { Pipeline, PipelineHandler, PipelineOptions } from './api/pipeline.ts';
 import type { ProducerOptions } from './api/producer.ts';
-import type { NamedProjectionOptions, ProjectionOptions } from './api/projection.ts';
+import type {
+  NamedProjectionOptions,
+  ProjectionOptions,
+  RewindOptions,
+  RewoundPartition,
+} from './api/projection.ts';
 import type { QueueOptions } from './api/queue.ts';
 import type { ConsumerRecord } from './api/records.ts';
 import type { ReplayOptions } from './api/replay.ts';
@@ -48,6 +53,7 @@ import { DatabaseProjection } from './replay/database-projection.ts';
 import type { NamedOptions } from './replay/elected-writer.ts';
 import { applyAppend, Projection, type ProjectionDeps } from './replay/projection.ts';
 import { Replay, type ReplayDeps } from './replay/replay.ts';
+import { rewindProjection } from './replay/rewind.ts';
 import { Requester } from './request/requester.ts';
 import { RunningPipeline } from './transaction/pipeline.ts';
 import type { AnyPipelineOptions } from './transaction/pipeline-options.ts';
@@ -282,6 +288,11 @@ class Client implements api.Client {
     return this.#track(
       (onClosed) => new DatabaseProjection(any, this.#projectionDeps(topic, onClosed)),
     );
+  }
+
+  async rewindProjection<Tx>(options: RewindOptions<Tx>): Promise<RewoundPartition[]> {
+    const deps = { ...this.#consumerDeps(() => {}), admin: this.admin() };
+    return await rewindProjection(options, this.#env, deps);
   }
 
   #projectionDeps(

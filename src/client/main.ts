@@ -230,6 +230,8 @@ export type {
   Projection,
   ProjectionOptions,
   ProjectionStateOptions,
+  RewindOptions,
+  RewoundPartition,
   SavedState,
   Versioned,
 } from './api/projection.ts';

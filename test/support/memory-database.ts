@@ -26,6 +26,13 @@ export class MemoryDatabase<Row = unknown> {
     this.#timers = timers;
   }
 
+  /** The optional `lock` of a store. */
+  async lock(tx: MemoryTransaction<Row>): Promise<string> {
+    while (this.#lock !== undefined) await this.#lock.freed.promise;
+    this.#lock = { tx, freed: Promise.withResolvers() };
+    return this.text;
+  }
+
   /** @param step awaited before and after each statement */
   storeOf(step: () => Promise<void>): DatabaseStore<MemoryTransaction<Row>> {
     const limits = new WeakMap<object, number>();
@@ -54,9 +61,9 @@ export class MemoryDatabase<Row = unknown> {
       compareAndSet: async (tx, { expected, next }) => {
         await step();
         if (this.text !== expected) return false;
-        while (this.#lock !== undefined) await this.#lock.freed.promise;
+        while (this.#lock !== undefined && this.#lock.tx !== tx) await this.#lock.freed.promise;
         if (this.text !== expected) return false;
-        this.#lock = { tx, freed: Promise.withResolvers() };
+        this.#lock ??= { tx, freed: Promise.withResolvers() };
         const timer = this.#timers?.after(limits.get(tx)!, () => this.#unlock(tx));
         void this.#lock.freed.promise.then(() => timer?.cancel());
         Object.assign(tx, { rows: [...this.rows], text: next });

@@ -12,6 +12,8 @@ import type {
   NamedProjectionOptions,
   Projection,
   ProjectionOptions,
+  RewindOptions,
+  RewoundPartition,
 } from './projection.ts';
 import type { Queue, QueueOptions } from './queue.ts';
 import type { ConsumerRecord } from './records.ts';
@@ -120,6 +122,13 @@ export interface Client extends AsyncDisposable {
     topic: string | readonly string[],
     options: NamedProjectionOptions<Tx, K, V>,
   ): DatabaseProjection;
+
+  /**
+   * Moves a database projection back, so that it writes the records from there on again. `undo` and
+   * the move are one transaction. Instances may run meanwhile, and a repeat does no harm. Fails with
+   * INCOMPLETE_REPLAY, and changes nothing, if the log no longer has those records.
+   */
+  rewindProjection<Tx>(options: RewindOptions<Tx>): Promise<RewoundPartition[]>;
 
   /**
    * Appends events to keys with an expected version, and reads single keys. The topic needs

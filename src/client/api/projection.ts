@@ -1,3 +1,4 @@
+import type { TopicPartition } from '../../model/ids.ts';
 import type { CallOptions, CloseOptions, Running } from './calls.ts';
 import type { ConsumerRecord, RecordPlace } from './records.ts';
 import type { Checkpoint, ReplayOptions } from './replay.ts';
@@ -163,6 +164,37 @@ export interface DatabaseStore<Tx> {
    * retries without limit. It knows those of PostgreSQL, SQLite and the network already.
    */
   isTransient?(error: unknown): boolean;
+  /**
+   * Waits for the lock of a name's row, and returns its text, as `SELECT … FOR UPDATE` does. Only a
+   * rewind uses it. Without it, a rewind may time out while an instance writes without a pause.
+   */
+  lock?(tx: Tx, name: string): string | Promise<string>;
+}
+
+/** Where a rewind has put a database projection in one partition. */
+export interface RewoundPartition extends TopicPartition {
+  /** The first record that `write` gets again. */
+  readonly offset: number;
+  /** Where the projection was. The rows included all records before it. */
+  readonly previousOffset: number;
+}
+
+/** Options of `Client.rewindProjection`. `timeoutMs` and `signal` count until `undo` begins. */
+export interface RewindOptions<Tx> extends CallOptions {
+  /** The `name` of the database projection. */
+  readonly name: string;
+  /** A store on the projection's database. */
+  readonly store: DatabaseStore<Tx>;
+  /**
+   * Each partition goes back to its first record of this time or later, or to this checkpoint.
+   * None moves forward.
+   */
+  readonly to: { readonly timestampMs: number } | Checkpoint;
+  /**
+   * Takes back, within `tx`, what the records from these offsets on have done to the rows. Choose
+   * the rows by partition and offset: an older record may follow a newer one, and comes again, too.
+   */
+  readonly undo: (positions: readonly RewoundPartition[], tx: Tx) => unknown;
 }
 
 /** The part of a `PoolClient` of the package `pg` that `postgresStore` uses. */

@@ -3,7 +3,7 @@ import type { Admin } from '../api/admin.ts';
 import type { Checkpoint } from '../api/replay.ts';
 import { isUnknownTopic } from '../cluster/cluster-metadata.ts';
 import { VarveError } from '../errors.ts';
-import { checkpointsOf } from './replay.ts';
+import { checkpointsOf } from './checkpoints.ts';
 
 /**
  * A state is built anew if it includes a topic that is no longer read, as after a rollback or a move

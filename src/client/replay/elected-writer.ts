@@ -7,12 +7,14 @@ import type { Serialization } from '../api/serialization.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import type { Election } from '../group/election.ts';
 import { text, wholeNumber } from '../options.ts';
+import { checkpointsOf } from './checkpoints.ts';
 import { type AnyReplay, DatabaseFeed, type WriterDeps } from './database-feed.ts';
 import { checkDroppedTopics } from './dropped-topics.ts';
 import { Fenced, FencedStore, isMistake, type Stored, Unreachable } from './fenced-store.ts';
 import { LagReport, reportUnread } from './lag-report.ts';
 import { type ProjectionDeps, withVersion } from './projection.ts';
-import { checkpointsOf, MissedTombstones } from './replay.ts';
+import { MissedTombstones } from './replay.ts';
+import { untilRewound } from './rewind-watch.ts';
 import { watchSharedDatabase } from './shared-database.ts';
 import { StoredProgress } from './stored-progress.ts';
 import { withCauses } from './wrapped-errors.ts';
@@ -69,7 +71,7 @@ export class ElectedWriter {
     this.#retries = new WriteRetries(sessionTimeoutMs);
     this.#ended = AbortSignal.any([deps.stopped, this.#end.signal, signal ?? []].flat());
     this.#progress = new StoredProgress(
-      { load: () => this.#loadInUse() },
+      { load: () => this.#store.load(), loadInUse: () => this.#loadInUse() },
       { version, sessionTimeoutMs },
       this.#ended,
       deps,
@@ -293,6 +295,7 @@ export class ElectedWriter {
 
   async #follow(loaded: Stored, wasRetired: boolean, term: AbortSignal): Promise<void> {
     let stored = loaded;
+    let isCommitting = false;
     // Rows without a checkpoint would count twice.
     let mustClear = stored.checkpoint === undefined || !this.#canResume(stored.checkpoint);
     if (mustClear && stored.checkpoint && stored.checkpoint.version === this.#options.version) {
@@ -318,7 +321,9 @@ export class ElectedWriter {
       const checkpoint = { ...withVersion(replay.checkpoint(), this.#options), group: this.#group };
       if (batch.records.length === 0 && !mustClear && JSON.stringify(checkpoint) === stored.text)
         return;
+      isCommitting = true;
       stored = await this.#commit(stored, checkpoint, mustClear, batch);
+      isCommitting = false;
       mustClear = false;
       this.#retries.committed(this.#lastWriteMs);
       this.#outageSinceMs = undefined;
@@ -330,16 +335,31 @@ export class ElectedWriter {
     else this.#reached(mustClear ? undefined : stored.checkpoint);
     if (!this.#isStoreChecked) await this.#attempt(() => this.#store.check(stored));
     this.#isStoreChecked = true;
-    while (!term.aborted) {
+    const over = new AbortController();
+    const signal = AbortSignal.any([term, over.signal]);
+    untilRewound({
+      timers: this.#deps.timers,
+      signal,
+      load: () => this.#store.load(),
+      own: () => (isCommitting ? undefined : stored),
+    }).then(
+      () => over.abort(),
+      () => {},
+    );
+    while (!signal.aborted) {
       const from = mustClear ? undefined : stored.checkpoint;
       try {
-        await new DatabaseFeed(this.#deps.open, from, this.#retries, write).run(term);
+        await new DatabaseFeed(this.#deps.open, from, this.#retries, write).run(signal);
       } catch (err) {
-        if (!(err instanceof MissedTombstones)) throw err;
+        if (!(err instanceof MissedTombstones)) {
+          over.abort();
+          throw err;
+        }
         this.#deps.logger.warn({ err }, 'the projection rebuilds its state');
         mustClear = true;
       }
     }
+    if (!term.aborted) throw new Fenced();
   }
 
   #reached(checkpoint: Checkpoint | undefined): void {

@@ -46,8 +46,10 @@ export class FencedStore<Tx> {
         'a database projection needs a `store` with `load`, `transaction` and `compareAndSet`, which fences other instances; give `postgresStore(pool)`, for example',
       );
     }
-    if (store.isTransient !== undefined && typeof store.isTransient !== 'function')
-      throw argumentError('`store.isTransient` must be a function');
+    for (const method of ['isTransient', 'lock'] as const) {
+      if (store[method] !== undefined && typeof store[method] !== 'function')
+        throw argumentError(`\`store.${method}\` must be a function`);
+    }
     this.#store = store;
     this.#name = name;
     this.#idleTimeoutMs = idleTimeoutMs;
@@ -69,12 +71,30 @@ export class FencedStore<Tx> {
   }
 
   async load(): Promise<Stored> {
-    const text = await orUnreachable(() => this.#store.load(this.#name));
-    const checkpoint = typeof text === 'string' ? parsed(text) : null;
-    if (checkpoint !== null) return { text, checkpoint };
-    throw argumentError(
-      "`store.load` must return the text that `compareAndSet` has stored; without a row it must insert one with '', and return that",
-    );
+    return storedOf(await orUnreachable(() => this.#store.load(this.#name)), 'load');
+  }
+
+  /**
+   * Commits from whatever checkpoint the database has. Without the store's `lock`, it throws
+   * `Fenced` if an instance commits between the load and the compare-and-set.
+   */
+  async change(
+    decide: (from: Stored) => Checkpoint,
+    work: (tx: Tx) => Promise<void>,
+  ): Promise<void> {
+    const store = this.#store;
+    let from = store.lock === undefined ? await this.load() : undefined;
+    await this.#transaction(async (tx) => {
+      if (store.lock !== undefined)
+        from = storedOf(await orUnreachable(() => store.lock!(tx, this.#name)), 'lock');
+      const next = JSON.stringify(decide(from!));
+      const isSet = await this.#compareAndSet(tx, from!.text, next).catch((error: unknown) => {
+        // At stricter isolation levels a conflict is an error.
+        throw this.isTransient(error) ? new Fenced(error) : error;
+      });
+      if (!isSet) throw new Fenced();
+      await work(tx);
+    });
   }
 
   /** Throws `Fenced`, and changes nothing, if the database no longer has `from`. */
@@ -186,6 +206,14 @@ async function orUnreachable<T>(call: () => T | Promise<T>): Promise<T> {
   } catch (cause) {
     throw isMistake(cause) ? cause : new Unreachable(cause);
   }
+}
+
+function storedOf(text: string, method: 'load' | 'lock'): Stored {
+  const checkpoint = typeof text === 'string' ? parsed(text) : null;
+  if (checkpoint !== null) return { text, checkpoint };
+  throw argumentError(
+    `\`store.${method}\` must return the text that \`compareAndSet\` has stored; without a row it must insert one with '', and return that`,
+  );
 }
 
 /** Undefined for no checkpoint, and null for another text. */

@@ -1,11 +1,14 @@
 import type { Timer, Timers } from '../../env/ports.ts';
 import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
-import { BRIEFLY } from '../admin/briefly.ts';
+import { BRIEFLY, orNothing } from '../admin/briefly.ts';
 import { outcomesOf } from '../admin/failed-items.ts';
+import { AS_PROJECTION, PROJECTION_MARK } from '../admin/projection-groups.ts';
 import type { Admin } from '../api/admin.ts';
+import type { RecordPlace } from '../api/records.ts';
 import type { Checkpoint } from '../api/replay.ts';
 import { VarveError } from '../errors.ts';
-import { checkpointsOf, type LastPlace } from './replay.ts';
+import { checkpointsOf } from './checkpoints.ts';
+import type { LastPlace } from './replay.ts';
 
 const INTERVAL_MS = 1_000;
 /** A report is lost with its stream, and a deposed instance's may come late. So it is repeated. */
@@ -59,14 +62,14 @@ export class LagReport {
     this.#dueIn = REPEAT_INTERVALS;
     this.#send(
       this.#checkpoint === undefined
-        ? this.#places.map((place) => ({ ...place, offset: 0, metadata: '' }))
+        ? this.#places.map((place) => ({ ...place, offset: 0, metadata: PROJECTION_MARK }))
         : checkpointsOf(this.#checkpoint).flatMap(({ topic, topicId, offsets }) =>
             offsets.map((offset, partition) => ({
               topic,
               topicId,
               partition,
               offset,
-              metadata: '',
+              metadata: PROJECTION_MARK,
             })),
           ),
     );
@@ -89,7 +92,25 @@ export async function reportUnread(
   });
   const resets = topics
     .filter((topic) => !described?.partitions.some((each) => each.topic === topic))
-    .map((topic) => ({ topic, to: 'earliest' as const }));
+    .map((topic) => ({ topic, to: 'earliest' as const, metadata: PROJECTION_MARK }));
   if (resets.length === 0 || described?.members.length) return;
-  await outcomesOf(admin.resetGroupOffsets(group, resets, call));
+  await outcomesOf(admin.resetGroupOffsets(group, resets, { ...call, ...AS_PROJECTION }));
+}
+
+/** Shows the lag after a rewind while no instance runs. A deleted group stays deleted. */
+export async function reportRewind(
+  admin: Admin,
+  group: string,
+  positions: readonly RecordPlace[],
+): Promise<void> {
+  const described = await orNothing(admin.describeGroup(group, BRIEFLY));
+  if (!described?.partitions.some(({ offset }) => offset >= 0) || described.members.length > 0)
+    return;
+  const resets = positions.map(({ topic, partition, offset }) => ({
+    topic,
+    partition,
+    to: { offset },
+    metadata: PROJECTION_MARK,
+  }));
+  await orNothing(admin.resetGroupOffsets(group, resets, { ...BRIEFLY, ...AS_PROJECTION }));
 }

@@ -93,5 +93,10 @@ export function postgresStore<Connection extends PostgresConnection = PostgresCo
     },
 
     compareAndSet: (connection, change) => locks.lockAndSet(connection, change).catch(explain),
+
+    async lock(connection, name) {
+      const { rows } = await connection.query(`${SELECT} FOR UPDATE`, [name]).catch(explain);
+      return rows[0]?.checkpoint ?? '';
+    },
   };
 }

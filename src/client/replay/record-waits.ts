@@ -33,6 +33,13 @@ export class RecordWaits {
     return this.#waits.size === 0;
   }
 
+  /** Whether `settle` would end a wait. */
+  hasDue(positionOf: (place: TopicPartition) => number | undefined): boolean {
+    return this.#waits
+      .values()
+      .some((waits) => waits.at(-1)!.offset < (positionOf(waits[0]!) ?? -1));
+  }
+
   async add(place: RecordPlace, options: CallOptions): Promise<void> {
     onlyKnown('`reached`', options, { signal: true, timeoutMs: true });
     if (!this.#topics.includes(place?.topic)) {

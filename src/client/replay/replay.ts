@@ -3,7 +3,6 @@ import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { Admin } from '../api/admin.ts';
 import type { OffsetSpec, PartitionOffset } from '../api/admin-records.ts';
-import type { TopicDescription } from '../api/admin-topics.ts';
 import type { CallOptions, CloseOptions } from '../api/calls.ts';
 import type { ConsumerOptions, SeekTarget, StartPosition } from '../api/consumer.ts';
 import type { ConsumerRecord, RecordPlace } from '../api/records.ts';
@@ -19,20 +18,8 @@ import { loopGuard } from '../loop-guard.ts';
 import { oneOf, topicName } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import type { ClientLogger } from '../warnings.ts';
+import { checkOrigin, checkpointsOf, isCheckpoint } from './checkpoints.ts';
 import { TombstoneWatch } from './tombstone-watch.ts';
-
-/** One checkpoint for each topic. */
-export const checkpointsOf = (checkpoint: Checkpoint): Checkpoint[] => [
-  checkpoint,
-  ...(checkpoint.others ?? []),
-];
-
-/** The offset of the first record of a partition that a checkpoint lacks. */
-export const offsetIn = (
-  checkpoint: Checkpoint | undefined,
-  { topic, partition }: TopicPartition,
-): number | undefined =>
-  checkpoint && checkpointsOf(checkpoint).find((one) => one.topic === topic)?.offsets[partition];
 
 /** The names of one topic or several. */
 export function topicsOf(given: string | readonly string[]): string[] {
@@ -330,7 +317,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
   async #beginTopic(topic: string, from: Checkpoint | undefined): Promise<Track> {
     const described = await this.#deps.admin.describeTopic(topic, this.#callOptions);
     const { topicId, partitions } = described;
-    if (from !== undefined && from.topicId !== topicId) checkOrigin(from, described.restore);
+    if (from !== undefined) checkOrigin(from, described);
     const indexes = partitions.map(({ partition }) => partition);
     const [firsts, ends] = await Promise.all([
       this.#ask(topic, 'earliest', indexes),
@@ -517,29 +504,8 @@ export class Replay<K, V> implements api.Replay<K, V> {
   }
 }
 
-const isCheckpoint = (from: StartPosition | Checkpoint): from is Checkpoint =>
-  typeof from === 'object' && from !== null && 'offsets' in from;
-
 const notWhole = (why: string): VarveError =>
   new VarveError('INCOMPLETE_REPLAY', `${why}, so the result would not be whole; ${WAYS_OUT}`);
 
 const deletedRecords = (first: PartitionOffset): VarveError =>
   notWhole(`the records of ${partitionName(first)} before offset ${first.offset} are deleted`);
-
-/**
- * A checkpoint of another topic fits only a restored copy of that topic, and only as far as the
- * backup went.
- */
-function checkOrigin(
-  { topic, topicId, offsets }: Checkpoint,
-  restore: TopicDescription['restore'],
-): void {
-  const ends = restore?.origins.find((origin) => origin.topicId === topicId)?.ends;
-  if (ends !== undefined && offsets.every((offset, at) => offset <= (ends[at] ?? 0))) return;
-  const what =
-    ends === undefined
-      ? 'was deleted and made anew since the checkpoint'
-      : 'was restored from a backup that is older than the checkpoint';
-  const advice = 'replay it from earliest, or remove what a projection has saved';
-  throw new VarveError('INCONSISTENT_TOPIC_ID', `topic ${topic} ${what}; ${advice}`);
-}

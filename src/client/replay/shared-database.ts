@@ -2,8 +2,8 @@ import type { Clock, Timers } from '../../env/ports.ts';
 import { BRIEFLY } from '../admin/briefly.ts';
 import type { Admin } from '../api/admin.ts';
 import { argumentError } from '../errors.ts';
+import { offsetIn } from './checkpoints.ts';
 import type { Stored } from './fenced-store.ts';
-import { offsetIn } from './replay.ts';
 
 const CHECK_MS = 10_000;
 /** A deposed instance's report may come late, but `LagReport` corrects it within this time. */

@@ -1,10 +1,11 @@
 import { delay } from '../../env/abortable.ts';
 import type { Warning } from '../../model/client-warnings.ts';
 import type { Checkpoint } from '../api/replay.ts';
+import { checkpointsOf, offsetIn } from './checkpoints.ts';
 import type { WriterDeps } from './database-feed.ts';
-import type { FencedStore } from './fenced-store.ts';
+import type { Stored } from './fenced-store.ts';
 import type { ProjectionDeps } from './projection.ts';
-import { checkpointsOf, type LastPlace, offsetIn } from './replay.ts';
+import type { LastPlace } from './replay.ts';
 
 const FIRST_POLL_MS = 5;
 const MAX_POLL_MS = 100;
@@ -18,6 +19,12 @@ const CONFIRMED = { confirmTombstones: async () => true };
 type Deps = Pick<WriterDeps, 'waits' | 'onCaughtUp'> &
   Pick<ProjectionDeps, 'topics' | 'clock' | 'timers' | 'logger'>;
 
+interface Loads {
+  load(): Promise<Stored>;
+  /** Has no checkpoint while the projection is retired. */
+  loadInUse(): Promise<Stored>;
+}
+
 interface Settings {
   readonly version: Checkpoint['version'];
   readonly sessionTimeoutMs: number;
@@ -25,10 +32,11 @@ interface Settings {
 
 /**
  * Settles `caughtUp` and `reached` of a named projection by the stored checkpoint. The active
- * instance knows that from its commits. A standby polls the database while somebody waits.
+ * instance knows that from its commits. A standby polls the database while somebody waits. So does
+ * the active one for a record that it has committed before, as a rewind may have undone that.
  */
 export class StoredProgress {
-  readonly #store: Pick<FencedStore<unknown>, 'load'>;
+  readonly #store: Loads;
   readonly #settings: Settings;
   readonly #ended: AbortSignal;
   readonly #deps: Deps;
@@ -42,12 +50,7 @@ export class StoredProgress {
   /** Since when each poll has found an obstacle. */
   #hinderedSinceMs: number | undefined;
 
-  constructor(
-    store: Pick<FencedStore<unknown>, 'load'>,
-    settings: Settings,
-    ended: AbortSignal,
-    deps: Deps,
-  ) {
+  constructor(store: Loads, settings: Settings, ended: AbortSignal, deps: Deps) {
     this.#store = store;
     this.#settings = settings;
     this.#ended = ended;
@@ -79,12 +82,13 @@ export class StoredProgress {
 
   settle(): void {
     this.#pollMs = FIRST_POLL_MS;
-    if (this.#own !== undefined) this.#settleBy(this.#own.checkpoint);
-    else if (!this.#isPolling) void this.#keepPolling();
+    if (!this.#isPolling) void this.#keepPolling();
   }
 
   get #mustPoll(): boolean {
-    if (this.#places === undefined || this.#own !== undefined || this.#ended.aborted) return false;
+    if (this.#places === undefined || this.#ended.aborted) return false;
+    const own = this.#own;
+    if (own !== undefined) return this.#deps.waits.hasDue((at) => offsetIn(own.checkpoint, at));
     return this.#places.length > 0 || !this.#deps.waits.isEmpty;
   }
 
@@ -92,10 +96,14 @@ export class StoredProgress {
     this.#isPolling = true;
     while (this.#mustPoll) {
       try {
-        const { checkpoint } = await this.#store.load();
-        if (this.#mustPoll) this.#polled(checkpoint);
+        if (this.#own !== undefined) this.#confirmed((await this.#store.load()).checkpoint);
+        else {
+          const { checkpoint } = await this.#store.loadInUse();
+          if (this.#mustPoll && this.#own === undefined) this.#polled(checkpoint);
+        }
       } catch (error) {
-        this.#warn('a standby cannot load the checkpoint, and tries again', error);
+        if (this.#own === undefined)
+          this.#warn('a standby cannot load the checkpoint, and tries again', error);
       }
       const waitMs = this.#pollMs;
       this.#pollMs = Math.min(MAX_POLL_MS, 2 * waitMs);
@@ -103,6 +111,14 @@ export class StoredProgress {
     }
     this.#isPolling = false;
     this.#hinderedSinceMs = undefined;
+  }
+
+  /** A load on the writer's own connection may see a checkpoint that is not committed yet. */
+  #confirmed(loaded: Checkpoint | undefined): void {
+    const both = [loaded, this.#own?.checkpoint];
+    this.#deps.waits.settle(CONFIRMED, (place) =>
+      Math.min(...both.map((checkpoint) => offsetIn(checkpoint, place) ?? -1)),
+    );
   }
 
   #polled(checkpoint: Checkpoint | undefined): void {

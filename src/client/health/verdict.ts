@@ -14,7 +14,7 @@ import {
 import { spanText } from '../../model/quantities.ts';
 import { historyAdvice } from '../admin/replaced-histories.ts';
 import type { OldestTransaction } from '../admin/transaction-scan.ts';
-import type { AilingPartition, HealthFacts } from './facts.ts';
+import { type AilingPartition, type HealthFacts, summedUp } from './facts.ts';
 import { STALE, silenceText, silentIdsOf } from './observed.ts';
 import { ofQuorum } from './quorum-strength.ts';
 import { type Remedies, remediesOf, returnSteps, worded } from './running-nodes.ts';
@@ -99,7 +99,16 @@ function ofAilment(
   const idsOf = (pick: (each: AilingPartition) => readonly number[]): number[] =>
     [...new Set(alike.flatMap(pick))].sort((a, b) => a - b);
   const partitions = alike.map(partitionName);
-  const names = nameList(partitions);
+  // A partition without a leader needs a command of its own, and so its name.
+  const names = nameList(
+    ailment === 'offline'
+      ? partitions
+      : summedUp(alike).map(([first, ...others]) =>
+          others.length === 0
+            ? partitionName(first!)
+            : `${others.length + 1} partitions of ${first!.topic}`,
+        ),
+  );
   const down = idsOf(({ offlineIds }) => offlineIds);
   if (ailment === 'offline') {
     const place = partitionArguments(partitions);

@@ -5,6 +5,7 @@ import {
   gatherFacts,
   type HealthFacts,
   seesWholeCluster,
+  summedUp,
 } from '../../../client/health/facts.ts';
 import { silentIdsOf, versionsText } from '../../../client/health/observed.ts';
 import { findProblems, transactionName } from '../../../client/health/verdict.ts';
@@ -59,7 +60,7 @@ export function addHealth(noun: Command, context: CommandContext): void {
 
 function textOf(facts: HealthFacts, problems: readonly Problem[]): string {
   const { ailing, partitionCount, oldestTransaction: oldest } = facts;
-  if (ailing.length > 0) return formatColumns(HEAD, ailing.map(row));
+  if (ailing.length > 0) return formatColumns(HEAD, summedUp(ailing).map(row));
   if (!problems.every(isWarning)) return '';
   const verdict =
     problems.length === 0
@@ -72,12 +73,26 @@ function textOf(facts: HealthFacts, problems: readonly Problem[]): string {
   return `${verdict}the oldest open transaction is ${printable(transactionName(oldest))}, open for ${formatAge(oldest.ageMs)}\n`;
 }
 
-const row = (each: AilingPartition) => [
-  each.topic,
-  each.partition,
-  leaderText(each),
-  ...[each.replicaIds, each.isrIds, each.offlineIds, each.problems].map((list) => list.join(',')),
-];
+/** Several partitions show their number, and all nodes that any of them has in a column. */
+function row(alike: readonly AilingPartition[]): (string | number)[] {
+  const { topic, partition, problems } = alike[0]!;
+  const isOne = alike.length === 1;
+  const cell = (pick: (each: AilingPartition) => readonly (string | number)[]): string => {
+    const all = [...new Set(alike.flatMap(pick))].map(String);
+    return (isOne ? all : all.sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))).join(
+      ',',
+    );
+  };
+  return [
+    topic,
+    isOne ? partition : `(${alike.length})`,
+    cell((each) => [leaderText(each)]),
+    cell(({ replicaIds }) => replicaIds),
+    cell(({ isrIds }) => isrIds),
+    cell(({ offlineIds }) => offlineIds),
+    problems.join(','),
+  ];
+}
 
 const countOf = ({ ailing }: HealthFacts, ailment: Ailment): number =>
   ailing.filter(({ problems }) => problems.includes(ailment)).length;

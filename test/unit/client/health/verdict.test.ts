@@ -223,3 +223,19 @@ test('a voter that starts alone tells the command which voters it waits for', as
   await cluster.pass(10_000);
   expect((await command()).code).toBe(0);
 });
+
+test('with a dead node, the partitions of an internal topic take one row', async () => {
+  const { cluster, admin, run, command } = await world();
+  await run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'earliest' }]));
+  cluster.crash(3);
+  await cluster.pass(10_000);
+  const { stdout, stderr } = await command();
+  const rows = stdout.trimEnd().split('\n').slice(1);
+  expect(rows.map((row) => row.split(/ +/).slice(0, 2).join(' '))).toEqual([
+    ...['t 0', 't 1', 't 2'],
+    '__consumer_offsets (50)',
+  ]);
+  expect(rows[3]).toMatch(/\) +1,2 +1,2,3 +1,2 +3 +under-replicated$/);
+  expect(stderr).toContain('of t-0, t-1, t-2, 50 partitions of __consumer_offsets are in sync');
+  expect(JSON.parse((await command('cluster health --json')).stdout).partitions).toHaveLength(53);
+});

@@ -89,6 +89,7 @@ export let partsOf: (client: api.Client) => ClientDeps;
 
 class Client implements api.Client {
   readonly #env: ClientEnv;
+  readonly #clientId: string | undefined;
   readonly #channels: BrokerChannels;
   readonly #metadata: ClusterMetadata;
   readonly #logger: ClientLogger;
@@ -120,10 +121,16 @@ class Client implements api.Client {
   constructor(
     limits: ProducerLimits,
     env: ClientEnv,
-    deps: { channels: BrokerChannels; metadata: ClusterMetadata; logger: ClientLogger },
+    deps: {
+      channels: BrokerChannels;
+      metadata: ClusterMetadata;
+      logger: ClientLogger;
+      clientId: string | undefined;
+    },
   ) {
     this.#limits = limits;
     this.#env = env;
+    this.#clientId = deps.clientId;
     this.#channels = deps.channels;
     this.#metadata = deps.metadata;
     this.#logger = deps.logger;
@@ -307,7 +314,11 @@ class Client implements api.Client {
         this.#replay(topic, options, { needsTombstones: true, onWaiting }, isMerged),
       admin: this.#admin,
       election: (settings) =>
-        new Election(settings, this.#env, { channels: this.#channels, admin: this.#admin, logger }),
+        new Election({ ...settings, name: this.#clientId }, this.#env, {
+          channels: this.#channels,
+          admin: this.#admin,
+          logger,
+        }),
       requestTimeoutMs: this.#limits.requestTimeoutMs,
       clock: this.#env.clock,
       timers: this.#env.timers,
@@ -417,6 +428,7 @@ class Client implements api.Client {
       offsets: new OffsetLookup(this.#leaders, this.#metadata),
       logger: this.#logger.child({ component: 'consumer' }),
       yielder: this.#yielder,
+      clientId: this.#clientId,
       requestTimeoutMs: this.#limits.requestTimeoutMs,
       onClosed,
     };
@@ -511,7 +523,7 @@ export async function openClient(options: ClientOptions, ports: ClientPorts): Pr
     const settings = { requestTimeoutMs, maxAgeMs: METADATA_MAX_AGE_MS };
     const metadata = new ClusterMetadata(settings, env, channels);
     const limits = { requestTimeoutMs, maxBatchBytes: maxMessageBytes - MESSAGE_OVERHEAD_BYTES };
-    return new Client(limits, env, { channels, metadata, logger });
+    return new Client(limits, env, { channels, metadata, logger, clientId: options.clientId });
   } catch (error) {
     await channels.close();
     throw error;

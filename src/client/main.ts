@@ -51,6 +51,8 @@ export type {
 } from './api/admin-configs.ts';
 export type {
   GroupDescription,
+  GroupEvent,
+  GroupHistory,
   GroupList,
   GroupListing,
   GroupMember,

@@ -6,12 +6,24 @@ import {
   type DescribedGroup,
   type JoinGroupResult,
   type JoinRequest,
+  type LeaveClaim,
   type MemberClaim,
   refusedJoin,
   refusedSync,
   type SyncGroupResult,
   type SyncRequest,
 } from './classic-messages.ts';
+import {
+  type GroupHappening,
+  leaveText,
+  memberExpired,
+  memberJoined,
+  memberLeft,
+  memberReplaced,
+  type Requester,
+  silenceText,
+  type Tell,
+} from './group-events.ts';
 import type { StoredGroup } from './group-records.ts';
 
 export interface ClassicSettings {
@@ -34,12 +46,13 @@ const NEVER = Number.POSITIVE_INFINITY;
  *
  * Pure: each call brings the time, and `deadlineMs` says when to call `expire`. The group passes
  * its state to `store`; if that throws, the group is unusable. The caller sends each response once
- * everything stored before it is committed.
+ * everything stored before it is committed. `tell` gets the changes of its members.
  */
 export class ClassicGroup {
   readonly groupId: string;
   readonly #settings: ClassicSettings;
   readonly #store: (group: GroupToStore) => void;
+  readonly #tell: Tell;
   #state: ClassicState = 'Empty';
   #generation = 0;
   #protocolType = '';
@@ -62,7 +75,9 @@ export class ClassicGroup {
     store: (group: GroupToStore) => void,
     stored: StoredGroup | null,
     nowMs: number,
+    tell: Tell = () => {},
   ) {
+    this.#tell = tell;
     this.groupId = groupId;
     this.#settings = settings;
     this.#store = store;
@@ -145,9 +160,9 @@ export class ClassicGroup {
   }
 
   /** Takes members out of the group. A static one may be named by its instance alone. */
-  leave(claims: readonly MemberClaim[], nowMs: number): ProtocolError[] {
+  leave(claims: readonly LeaveClaim[], nowMs: number, caller?: Requester): ProtocolError[] {
     const before = this.#members.size;
-    const errors = claims.map((claim) => this.#leave(claim, nowMs));
+    const errors = claims.map((claim) => this.#leave(claim, nowMs, caller));
     if (this.#members.size < before) this.#membersLeft(nowMs);
     else this.#completeIfAllJoined(nowMs);
     return errors;
@@ -173,7 +188,12 @@ export class ClassicGroup {
     const before = this.#members.size;
     for (const member of [...this.#members.values()]) {
       const isLate = isOver && !isPreparing && !member.hasSynced;
-      if (isLate || member.deadlineMs <= nowMs) this.#remove(member, nowMs);
+      const isSilent = member.deadlineMs <= nowMs;
+      if (!isLate && !isSilent) continue;
+      const late = 'the rebalance timeout passed before it asked for its partitions';
+      const waited = 'it waited too long for the other members to join';
+      const silent = member.isJoining ? waited : silenceText(member.sessionTimeoutMs);
+      this.#remove(member, nowMs, memberExpired(member, isSilent ? silent : late));
     }
     if (isPreparing && isOver && !this.isEmpty) this.#complete(nowMs);
     else if (this.#members.size < before) this.#membersLeft(nowMs);
@@ -249,6 +269,12 @@ export class ClassicGroup {
       reply(this.#joined(member));
       return;
     }
+    if (this.#state !== 'PreparingRebalance') {
+      const reason = changes
+        ? 'its subscription or the partitions that it owns have changed'
+        : 'it leads the group, and may have seen its topics change';
+      this.#tell({ kind: 'member-rejoined', subject: memberId, reason });
+    }
     member.update(request);
     this.#awaitJoin(member, nowMs, reply);
   }
@@ -258,6 +284,7 @@ export class ClassicGroup {
     const member = new ClassicMember(memberId, request);
     this.#members.set(memberId, member);
     if (member.instanceId !== null) this.#instances.set(member.instanceId, memberId);
+    this.#tell(memberJoined(memberId, request));
     if (this.#beginsUntilMs !== null) this.#waitForMore(nowMs);
     this.#awaitJoin(member, nowMs, reply);
   }
@@ -279,6 +306,8 @@ export class ClassicGroup {
     this.#members.delete(old.memberId);
     this.#members.set(memberId, member);
     this.#instances.set(request.instanceId!, memberId);
+    this.#tell(memberReplaced(old.memberId));
+    this.#tell(memberJoined(memberId, request));
     if (this.#leaderId === old.memberId) this.#leaderId = memberId;
     if (this.#state !== 'Stable' || this.#chooseProtocol() !== this.#protocol) {
       this.#awaitJoin(member, nowMs, reply);
@@ -331,7 +360,9 @@ export class ClassicGroup {
   #complete(nowMs: number): void {
     this.#beginsUntilMs = null;
     for (const member of [...this.#members.values()]) {
-      if (!member.isJoining && member.instanceId === null) this.#remove(member, nowMs);
+      if (member.isJoining || member.instanceId !== null) continue;
+      const late = 'the rebalance timeout passed before it joined again';
+      this.#remove(member, nowMs, memberExpired(member, late));
     }
     if (this.isEmpty) {
       this.#becomeEmpty();
@@ -368,17 +399,22 @@ export class ClassicGroup {
     }
   }
 
-  #leave({ memberId, instanceId }: MemberClaim, nowMs: number): ProtocolError {
+  #leave(
+    { memberId, instanceId, reason }: LeaveClaim,
+    nowMs: number,
+    caller: Requester | undefined,
+  ): ProtocolError {
     if (instanceId === null && this.#pending.delete(memberId)) return Errors.NONE;
     const id = instanceId === null ? memberId : this.#instances.get(instanceId);
     const member = id === undefined ? undefined : this.#members.get(id);
     if (member === undefined) return Errors.UNKNOWN_MEMBER_ID;
     if (memberId !== '' && memberId !== id) return Errors.FENCED_INSTANCE_ID;
-    this.#remove(member, nowMs);
+    this.#remove(member, nowMs, memberLeft(member.memberId, leaveText(caller, reason)));
     return Errors.NONE;
   }
 
-  #remove(member: ClassicMember, nowMs: number): void {
+  #remove(member: ClassicMember, nowMs: number, happening: GroupHappening): void {
+    this.#tell(happening);
     const { memberId, instanceId } = member;
     this.#members.delete(memberId);
     if (instanceId !== null) this.#instances.delete(instanceId);

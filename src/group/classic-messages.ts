@@ -1,4 +1,5 @@
 import { Errors, type ProtocolError } from '../model/errors.ts';
+import type { MemberOrigin } from './group-events.ts';
 
 /** An assignment protocol that a member supports, with the member's metadata for it. */
 export interface MemberProtocol {
@@ -14,9 +15,12 @@ export interface MemberClaim {
   readonly instanceId: string | null;
 }
 
-export interface JoinRequest extends MemberClaim {
-  readonly clientId: string;
-  readonly clientHost: string;
+export interface LeaveClaim extends MemberClaim {
+  /** Why the member leaves, in the client's words. */
+  readonly reason?: string | null;
+}
+
+export interface JoinRequest extends MemberClaim, MemberOrigin {
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
   readonly protocolType: string;

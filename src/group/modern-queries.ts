@@ -1,7 +1,20 @@
 import { ApiError, Errors } from '../model/errors.ts';
 import type { TopicId } from '../model/ids.ts';
+import {
+  type GroupHappening,
+  type MemberOrigin,
+  memberJoined,
+  memberLeft,
+  memberReplaced,
+  requestText,
+} from './group-events.ts';
 import { type Assignment, noPartitions, type TopicPartitions } from './modern-assignment.ts';
-import { assignmentEpochOf, type ModernGroup, type ModernMember } from './modern-group.ts';
+import {
+  AWAY_EPOCH,
+  assignmentEpochOf,
+  type ModernGroup,
+  type ModernMember,
+} from './modern-group.ts';
 import { assignorOf } from './modern-targets.ts';
 
 /** With Kafka's names, which clients print and filter by. */
@@ -90,3 +103,29 @@ const wrongEpoch = (member: ModernMember, memberEpoch: number): ApiError =>
     member.classic ? Errors.ILLEGAL_GENERATION : Errors.STALE_MEMBER_EPOCH,
     `member ${member.memberId} comes with epoch ${memberEpoch}, but it is in epoch ${member.memberEpoch}`,
   );
+
+/** What a heartbeat has done to the membership of its sender. */
+export function heartbeatHappenings(
+  before: ModernGroup | undefined,
+  after: ModernGroup | undefined,
+  memberId: string,
+  origin: MemberOrigin,
+): GroupHappening[] {
+  const present = (group: ModernGroup | undefined, id: string) => {
+    const member = group?.members.get(id);
+    return member?.memberEpoch === AWAY_EPOCH ? undefined : member;
+  };
+  const [was, is] = [present(before, memberId), present(after, memberId)];
+  if (is === undefined) {
+    if (was === undefined) return [];
+    const isAway = after?.members.has(memberId) === true;
+    const asked = requestText(origin.caller, origin.clientId);
+    return [memberLeft(memberId, isAway ? `${asked}; its partitions wait for it` : asked)];
+  }
+  if (was !== undefined)
+    return was.subscription === is.subscription
+      ? []
+      : [{ kind: 'member-rejoined', subject: memberId, reason: 'its subscription has changed' }];
+  const former = present(before, before?.instances.get(is.instanceId ?? '') ?? '');
+  return [...(former ? [memberReplaced(former.memberId)] : []), memberJoined(memberId, origin)];
+}

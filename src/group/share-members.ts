@@ -1,22 +1,28 @@
 import { ApiError, Errors } from '../model/errors.ts';
 import type { TopicId } from '../model/ids.ts';
+import {
+  type GroupHappening,
+  type MemberOrigin,
+  memberExpired,
+  memberJoined,
+  memberLeft,
+  requestText,
+  silenceText,
+} from './group-events.ts';
 import { JOIN_EPOCH } from './modern-group.ts';
 
 export const LEAVE_EPOCH = -1;
 /** The topics of a queue, and its redrive topic. */
 const MAX_TOPICS = 101;
 const MAX_TEXT = 255;
-const SWEEP_MS = 10_000;
 
 /** A heartbeat of a member of a share group (KIP-932). Null means "as before". */
-export interface ShareHeartbeat {
+export interface ShareHeartbeat extends MemberOrigin {
   readonly groupId: string;
   readonly memberId: string;
   readonly memberEpoch: number;
   readonly rackId: string | null;
   readonly subscribedTopicNames: readonly string[] | null;
-  readonly clientId: string;
-  readonly clientHost: string;
 }
 
 /** A member gets all partitions of a topic. */
@@ -26,11 +32,12 @@ export interface AssignedTopic {
   readonly partitionCount: number;
 }
 
-export interface ShareMember extends Omit<ShareHeartbeat, 'groupId'> {
+export interface ShareMember extends Omit<ShareHeartbeat, 'groupId' | 'caller'> {
   readonly subscribedTopicNames: readonly string[];
   readonly assignment: readonly AssignedTopic[];
   /** The member may have missed the response that raised its epoch. */
   readonly previousEpoch: number;
+  readonly sessionTimeoutMs: number;
   readonly expiresMs: number;
 }
 
@@ -53,14 +60,18 @@ export interface ShareTerms {
  */
 export class ShareMembers {
   readonly #groups = new Map<string, ShareGroup>();
-  #sweptMs = 0;
+  readonly #tell: (groupId: string, happening: GroupHappening) => void;
+
+  constructor(tell: (groupId: string, happening: GroupHappening) => void) {
+    this.#tell = tell;
+  }
 
   /** Undefined if the group has no members. */
   groupOf(groupId: string, nowMs: number): ShareGroup | undefined {
     const group = this.#groups.get(groupId);
-    for (const { memberId, expiresMs } of group?.members.values() ?? []) {
-      if (expiresMs > nowMs) break;
-      this.leave(groupId, memberId);
+    for (const member of group?.members.values() ?? []) {
+      if (member.expiresMs > nowMs) break;
+      this.#remove(groupId, memberExpired(member, silenceText(member.sessionTimeoutMs)));
     }
     return this.#groups.get(groupId);
   }
@@ -88,7 +99,6 @@ export class ShareMembers {
     { assignment, sessionTimeoutMs, maxSize }: ShareTerms,
     nowMs: number,
   ): { readonly memberEpoch: number; readonly assignment: readonly AssignedTopic[] | null } {
-    this.#sweep(nowMs);
     const subscribedTopicNames = this.subscriptionOf(beat, nowMs);
     const { groupId, memberId, clientId, clientHost } = beat;
     const group = this.#groups.get(groupId) ?? { epoch: 0, members: new Map() };
@@ -110,23 +120,35 @@ export class ShareMembers {
       assignment,
       previousEpoch: beat.memberEpoch,
       rackId: beat.rackId ?? known?.rackId ?? null,
+      sessionTimeoutMs,
       expiresMs: nowMs + sessionTimeoutMs,
     });
+    if (known === undefined) this.#tell(groupId, memberJoined(memberId, beat));
     this.#groups.set(groupId, group);
     const isKnown = isSame && memberEpoch === beat.memberEpoch && !beat.subscribedTopicNames;
     return { memberEpoch, assignment: isKnown ? null : assignment };
   }
 
-  leave(groupId: string, memberId: string): void {
-    const group = this.#groups.get(groupId);
-    if (group?.members.delete(memberId) && group.members.size === 0) this.#groups.delete(groupId);
+  /** @param reason if the member has not asked for it */
+  leave({ groupId, memberId, caller, clientId }: ShareHeartbeat, reason?: string): void {
+    this.#remove(groupId, memberLeft(memberId, reason ?? requestText(caller, clientId)));
   }
 
-  /** Frees the groups that nobody asks for. */
-  #sweep(nowMs: number): void {
-    if (nowMs - this.#sweptMs < SWEEP_MS) return;
-    this.#sweptMs = nowMs;
-    for (const groupId of this.#groups.keys()) this.groupOf(groupId, nowMs);
+  /** Removes the silent members of all groups. Returns when the next session may end. */
+  expire(nowMs: number): number {
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const groupId of this.#groups.keys()) {
+      const [first] = this.groupOf(groupId, nowMs)?.members.values() ?? [];
+      nextMs = Math.min(nextMs, first?.expiresMs ?? nextMs);
+    }
+    return nextMs;
+  }
+
+  #remove(groupId: string, happening: GroupHappening): void {
+    const group = this.#groups.get(groupId);
+    if (!group?.members.delete(happening.subject)) return;
+    if (group.members.size === 0) this.#groups.delete(groupId);
+    this.#tell(groupId, happening);
   }
 }
 

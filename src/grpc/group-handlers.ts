@@ -20,11 +20,12 @@ export const groupCalls: UnaryCall[] = unaryCalls(unaryMethods, {
     ...broker.groupCoverage(),
     groups: await broker.listGroups(),
   }),
-  async describeGroup({ groupId }, broker) {
+  async describeGroup({ groupId, withEvents }, broker) {
     const committed = await broker.fetchOffsets(groupId);
     const offsets = committed.map(({ partition, ...offset }) => ({ ...partition, ...offset }));
     const hasHiddenOffsets = offsets.length === 0 && (await broker.hasOnlyHiddenOffsets(groupId));
-    return { ...(await describe(broker, groupId)), offsets, hasHiddenOffsets };
+    const history = withEvents ? await broker.groupHistory(groupId) : undefined;
+    return { ...(await describe(broker, groupId)), offsets, hasHiddenOffsets, history };
   },
   async resetOffsets({ groupId, offsets, restoreEpoch }, broker) {
     const outside = { memberId: '', instanceId: null, generation: -1 };

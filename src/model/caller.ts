@@ -35,3 +35,10 @@ export const nodeCaller: Caller = {
   host: '',
   signal: new AbortController().signal,
 };
+
+/** The reason of an event that a request has caused. */
+export const askedBy = (
+  { principal, host }: Pick<Caller, 'principal' | 'host'>,
+  what = 'it',
+): string =>
+  `${principal === nodeCaller.principal ? 'a node' : principal}${host && ` at ${host}`} asked for ${what}`;

@@ -1,11 +1,13 @@
 import { counted } from './quantities.ts';
 
-/** The fields of a `ClusterEvent` that say what has happened. */
-interface Told {
+/** The fields of a `ClusterEvent` or a `GroupEvent` that say what has happened. */
+export interface Told {
   readonly kind: string;
   readonly subject: string;
   readonly count: number;
   readonly changes: readonly Change[];
+  readonly timeMs: number;
+  readonly reason: string;
 }
 
 interface Change {
@@ -16,7 +18,8 @@ interface Change {
 
 /** `orders-0: 3 -> 1`, `retention.ms: unset -> 7` */
 export function changeText(kind: string, { name, before, after }: Change): string {
-  const absent = kind.startsWith('leaders') ? 'none' : 'unset';
+  if (kind === 'queue-reset') return `${name}: ${after}`;
+  const absent = /^(leaders|offsets)/.test(kind) ? 'none' : 'unset';
   return `${name}: ${before ?? absent} -> ${after ?? absent}`;
 }
 
@@ -27,6 +30,14 @@ export function headlineOf({ kind, subject, count }: Told): string {
     const several = count === 1 ? 'all brokers' : counted(count, `more ${noun}`);
     return `settings of ${subject === '' ? several : `${noun} ${subject}`} changed`;
   }
+  if (noun === 'member') return `member ${subject} ${what}`;
+  if (noun === 'rebalance') return `a rebalance ${what}`;
+  if (noun === 'offsets')
+    return `${counted(count, 'offset')} ${count === 1 ? 'was' : 'were'} ${what}`;
+  if (kind === 'group-deleted') return 'the group was deleted';
+  if (kind === 'queue-reset') return `queue ${subject} was reset`;
+  if (kind === 'partitions-added')
+    return `${subject === '' ? counted(count, 'more topic') : `topic ${subject}`} got more partitions`;
   if (kind === 'leaders-moved') return `${counted(count, 'partition')} got a new leader`;
   if (kind === 'leaders-lost') return `${counted(count, 'partition')} lost the leader`;
   if (kind === 'replicas-moving') return `${counted(count, 'partition')} began to move`;
@@ -43,4 +54,10 @@ export function changesText({ kind, count, changes }: Told): string {
   const more = changes.length > 0 && count > changes.length ? count - changes.length : 0;
   const named = changes.map((each) => changeText(kind, each)).join(', ');
   return more === 0 ? named : `${named} and ${more.toLocaleString('en')} more`;
+}
+
+/** An event on one line. */
+export function eventText(event: Told): string {
+  const changes = event.changes.length === 0 ? '' : ` (${changesText(event)})`;
+  return `${new Date(event.timeMs).toISOString()}  ${headlineOf(event)}${changes}; reason: ${event.reason}`;
 }

@@ -6,6 +6,7 @@ import {
   type MemberClaim,
   unknownGroup,
 } from '../../group/classic-messages.ts';
+import type { GroupHappening } from '../../group/group-events.ts';
 import { isKnownGroup } from '../../group/group-state.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import type { GroupConfig } from './group-config.ts';
@@ -17,6 +18,8 @@ interface Active {
   readonly alarm: Alarm;
   /** Since when members have waited for their assignments, or null if none waits. */
   unsettledSinceMs: number | null;
+  /** The latest change of its members, which is the cause if a rebalance begins. */
+  cause?: GroupHappening;
 }
 
 /**
@@ -140,6 +143,10 @@ export class ClassicMembers {
       },
       latest.classic.get(groupId) ?? null,
       this.#nowMs,
+      (happening) => {
+        active.cause = happening;
+        this.#deps.history.note(groupId, happening);
+      },
     );
     const active: Active = {
       group,
@@ -172,11 +179,15 @@ export class ClassicMembers {
   }
 
   #measure(active: Active): void {
-    const { state } = active.group;
-    if (state.endsWith('Rebalance')) active.unsettledSinceMs ??= this.#nowMs;
-    else if (active.unsettledSinceMs !== null) {
-      if (state === 'Stable') this.#deps.meters.rebalanced(this.#nowMs - active.unsettledSinceMs);
-      active.unsettledSinceMs = null;
+    const { group, unsettledSinceMs, cause = 'an earlier one was not finished' } = active;
+    const { meters, history } = this.#deps;
+    const isUnsettled = group.state.endsWith('Rebalance');
+    active.unsettledSinceMs = isUnsettled ? (unsettledSinceMs ?? this.#nowMs) : null;
+    if (unsettledSinceMs === null) {
+      if (isUnsettled) history.rebalanceBegan(group.groupId, cause);
+    } else if (group.state === 'Stable') {
+      meters.rebalanced(this.#nowMs - unsettledSinceMs);
+      history.rebalanceEnded(group.groupId, this.#nowMs - unsettledSinceMs);
     }
   }
 

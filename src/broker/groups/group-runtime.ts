@@ -10,6 +10,7 @@ import type { MetadataImage } from '../../metadata/image.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { AccessControl } from '../access/access-control.ts';
 import type { ClusterTime } from '../cluster-time.ts';
+import type { ShardHistory } from './group-history.ts';
 import type { GroupMeters } from './group-meters.ts';
 
 /** How the state of groups follows from their log. */
@@ -29,6 +30,7 @@ export interface GroupShardDeps {
   readonly timers: Timers;
   readonly meters: GroupMeters;
   readonly logger: Logger;
+  readonly history: ShardHistory;
   readonly access: Pick<AccessControl, 'mode' | 'shows'>;
   image(): MetadataImage;
 }

@@ -1,8 +1,10 @@
 import { coordinatorError, rethrow } from '../../coordinator/shard-errors.ts';
+import { Alarm } from '../../env/alarm.ts';
 import {
   type DescribedGroup,
   type JoinGroupResult,
   type JoinRequest,
+  type LeaveClaim,
   type MemberClaim,
   refusedJoin,
   refusedSync,
@@ -11,22 +13,27 @@ import {
   unknownGroup,
 } from '../../group/classic-messages.ts';
 import { CONSUMER_PROTOCOL } from '../../group/consumer-protocol.ts';
+import type { Requester } from '../../group/group-events.ts';
 import { type GroupState, groupIds } from '../../group/group-state.ts';
 import { JOIN_EPOCH } from '../../group/modern-group.ts';
 import type { HeartbeatResponse } from '../../group/modern-heartbeat.ts';
 import { type DescribedModernGroup, describe, stateOf } from '../../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import { deleteGroup } from '../../group/modern-upkeep.ts';
-import { ShareMembers } from '../../group/share-members.ts';
+import { type ShareHeartbeat, ShareMembers, type ShareTerms } from '../../group/share-members.ts';
 import { liveTopic } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { TopicId } from '../../model/ids.ts';
 import type { StateAccount } from '../../model/state-account.ts';
 import { ClassicMembers } from './classic-members.ts';
 import type { GroupConfig } from './group-config.ts';
+import type { ShardHistory } from './group-history.ts';
 import { GroupOffsets } from './group-offsets.ts';
 import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
 import { type HeartbeatOrigin, ModernMembers } from './modern-members.ts';
+
+/** The sessions of share groups are checked at most this often. */
+const SHARE_CHECK_MS = 1_000;
 
 export interface ListedGroup {
   readonly groupId: string;
@@ -45,10 +52,12 @@ export class GroupShard {
   readonly #deps: GroupShardDeps;
   readonly #classic: ClassicMembers;
   readonly #memory: StateAccount;
+  readonly #shareAlarm: Alarm;
   /** The members of groups that use KIP-848. */
   readonly modern: ModernMembers;
   readonly offsets: GroupOffsets;
-  readonly share: ShareMembers = new ShareMembers();
+  readonly share: ShareMembers;
+  readonly history: ShardHistory;
 
   constructor(
     config: GroupConfig,
@@ -62,6 +71,13 @@ export class GroupShard {
     this.modern = new ModernMembers(config, runtime, deps);
     this.offsets = new GroupOffsets(config, runtime, this.#classic, memory, deps);
     this.#memory = memory;
+    this.history = deps.history;
+    // No call describes the events of a share group.
+    this.share = new ShareMembers((groupId, happening) => deps.history.log(groupId, happening));
+    this.#shareAlarm = new Alarm(deps, () => {
+      const nextMs = this.share.expire(this.#nowMs);
+      this.#shareAlarm.ringBy(Math.max(nextMs, this.#nowMs + SHARE_CHECK_MS));
+    });
   }
 
   get committed(): GroupState {
@@ -85,6 +101,13 @@ export class GroupShard {
     this.offsets.end();
     this.#classic.end();
     this.modern.end();
+    this.#shareAlarm.cancel();
+    this.history.end();
+  }
+
+  heartbeatShare(beat: ShareHeartbeat, terms: ShareTerms): ReturnType<ShareMembers['heartbeat']> {
+    this.#shareAlarm.ringBy(this.#nowMs + terms.sessionTimeoutMs);
+    return this.share.heartbeat(beat, terms, this.#nowMs);
   }
 
   join(groupId: string, request: JoinRequest): Promise<JoinGroupResult> {
@@ -131,13 +154,18 @@ export class GroupShard {
     );
   }
 
-  leave(groupId: string, claims: readonly MemberClaim[]): Promise<readonly ProtocolError[]> {
+  leave(
+    groupId: string,
+    claims: readonly LeaveClaim[],
+    caller?: Requester,
+  ): Promise<readonly ProtocolError[]> {
     const refused = (error: ProtocolError): readonly ProtocolError[] => claims.map(() => error);
     const modern = this.#runtime.latest.modern.get(groupId);
-    if (modern !== undefined) return orRefused(this.modern.leaveClassic(modern, claims), refused);
+    if (modern !== undefined)
+      return orRefused(this.modern.leaveClassic(modern, claims, caller), refused);
     if (!this.#classic.knows(groupId)) return Promise.resolve(refused(Errors.UNKNOWN_MEMBER_ID));
     return this.#classic.ask(groupId, refused, (group, reply) =>
-      reply(group.leave(claims, this.#nowMs)),
+      reply(group.leave(claims, this.#nowMs, caller)),
     );
   }
 

@@ -4,10 +4,19 @@ import type { Timer } from '../../env/ports.ts';
 import type {
   JoinGroupResult,
   JoinRequest,
+  LeaveClaim,
   MemberClaim,
   SyncGroupResult,
   SyncRequest,
 } from '../../group/classic-messages.ts';
+import {
+  type GroupHappening,
+  leaveText,
+  memberExpired,
+  memberLeft,
+  type Requester,
+  silenceText,
+} from '../../group/group-events.ts';
 import type { GroupRecord } from '../../group/group-records.ts';
 import { type GroupState, replayGroupRecord } from '../../group/group-state.ts';
 import { heartbeatMixed, joinMixed, leaveMixed, syncMixed } from '../../group/mixed-group.ts';
@@ -17,7 +26,7 @@ import {
   heartbeat,
   type ModernSettings,
 } from '../../group/modern-heartbeat.ts';
-import { stateOf } from '../../group/modern-queries.ts';
+import { heartbeatHappenings, stateOf } from '../../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import {
   fenceMember,
@@ -30,6 +39,7 @@ import type { GroupTopics } from '../../group/subscription-topics.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { ApiError, type ProtocolError } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
+import { spanText } from '../../model/quantities.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
 import { GroupTopicCache } from './group-topics.ts';
@@ -39,6 +49,11 @@ type Decide<Response> = (
   state: GroupState,
   topics: GroupTopics,
 ) => WriteResult<GroupRecord, Response>;
+
+/** What has happened to the members, given the group after a change. */
+type Explain = (after: ModernGroup | undefined) => readonly GroupHappening[];
+
+const NOTHING: Explain = () => [];
 
 interface Session {
   /** Ends the session of a member that is silent. */
@@ -125,10 +140,11 @@ export class ModernMembers {
    */
   heartbeat(request: HeartbeatRequest, origin?: HeartbeatOrigin): Promise<HeartbeatResponse> {
     const { groupId, memberId, memberEpoch } = request;
+    let group: ModernGroup | undefined;
     const decide: Decide<HeartbeatResponse> = (state, topics) => {
       const classic = memberEpoch === JOIN_EPOCH ? state.classic.get(groupId) : undefined;
       const upgrade = classic === undefined ? [] : upgradeGroup(groupId, classic, topics);
-      const group = upgrade.reduce(replayGroupRecord, state).modern.get(groupId);
+      group = upgrade.reduce(replayGroupRecord, state).modern.get(groupId);
       const defers =
         group !== undefined && group.targetEpoch > 0 && this.#targetIntervals.has(groupId);
       const { records, response } = heartbeat(
@@ -150,7 +166,8 @@ export class ModernMembers {
         ? { principal: caller.principal, host: caller.host, expression }
         : undefined;
     const isNews = this.#viewers.set(groupId, memberId, viewer);
-    const result = this.#serve(groupId, memberId, decide, origin);
+    const explain: Explain = (after) => heartbeatHappenings(group, after, memberId, request);
+    const result = this.#serve(groupId, memberId, decide, explain, origin);
     if (!isNews) return result;
     // A request that was refused has not changed the subscription, and may not have made a member.
     if ((stored() || undefined) !== viewer?.expression)
@@ -161,8 +178,12 @@ export class ModernMembers {
 
   /** This and the next three serve classic requests to a group that is modern now. */
   joinClassic(group: ModernGroup, request: JoinRequest): Promise<JoinGroupResult> {
-    return this.#serve(group.groupId, request.memberId || request.newMemberId, (_, topics) =>
-      joinMixed(group, request, topics, this.#settingsOf(group.groupId)),
+    const memberId = request.memberId || request.newMemberId;
+    return this.#serve(
+      group.groupId,
+      memberId,
+      (_, topics) => joinMixed(group, request, topics, this.#settingsOf(group.groupId)),
+      (after) => heartbeatHappenings(group, after, memberId, request),
     );
   }
 
@@ -186,9 +207,24 @@ export class ModernMembers {
 
   leaveClassic(
     group: ModernGroup,
-    claims: readonly MemberClaim[],
+    claims: readonly LeaveClaim[],
+    caller?: Requester,
   ): Promise<readonly ProtocolError[]> {
-    return this.#serve(group.groupId, '', (_, topics) => leaveMixed(group, claims, topics));
+    const reasons = new Map(
+      claims.map(({ memberId, instanceId, reason }) => [
+        group.instances.get(instanceId ?? '') ?? memberId,
+        reason,
+      ]),
+    );
+    return this.#serve(
+      group.groupId,
+      '',
+      (_, topics) => leaveMixed(group, claims, topics),
+      (after) =>
+        [...reasons]
+          .filter(([id]) => group.members.has(id) && !after?.members.has(id))
+          .map(([id, reason]) => memberLeft(id, leaveText(caller, reason))),
+    );
   }
 
   /** Turns a group into a classic one if its last modern member has gone. */
@@ -203,6 +239,7 @@ export class ModernMembers {
     groupId: string,
     memberId: string,
     decide: Decide<Response>,
+    explain: Explain = NOTHING,
     { isLook = false }: HeartbeatOrigin = {},
   ): Promise<Response> {
     const { latest } = this.#runtime;
@@ -215,7 +252,7 @@ export class ModernMembers {
     // The write has taken place; only its commit is waited for. A refused request is not a sign of
     // life.
     if (records === undefined) return response;
-    if (this.#runtime.latest !== latest) this.#changed(groupId, records);
+    if (this.#runtime.latest !== latest) this.#changed(groupId, records, explain);
     if (!isLook) this.#heard(groupId, memberId);
     this.#expectRevocation(groupId, memberId);
     return response;
@@ -271,7 +308,9 @@ export class ModernMembers {
   /**
    * Follows appended records: it starts and ends sessions, and notifies members with a connection.
    */
-  #changed(groupId: string, records: readonly GroupRecord[]): void {
+  #changed(groupId: string, records: readonly GroupRecord[], explain: Explain): void {
+    const happenings = explain(this.#runtime.latest.modern.get(groupId));
+    for (const happening of happenings) this.#deps.history.note(groupId, happening);
     for (const record of records) {
       if (record.type !== 'modern-member') continue;
       if (record.value === null) this.#forget(groupId, record.memberId);
@@ -280,7 +319,8 @@ export class ModernMembers {
     if (records.some(({ type }) => type === 'target-epoch')) this.#beginTargetInterval(groupId);
     this.#notify(groupId);
     const isNewEpoch = records.some(({ type }) => type === 'modern-group');
-    if (isNewEpoch || this.#rebalancingSinceMs.has(groupId)) this.#measureRebalance(groupId);
+    if (isNewEpoch || this.#rebalancingSinceMs.has(groupId))
+      this.#measureRebalance(groupId, happenings.at(-1));
   }
 
   #notify(groupId: string): void {
@@ -298,14 +338,20 @@ export class ModernMembers {
     this.#targetIntervals.set(groupId, timer);
   }
 
-  #measureRebalance(groupId: string): void {
+  /** @param cause missing if no member has changed */
+  #measureRebalance(groupId: string, cause: GroupHappening | undefined): void {
     const group = this.#runtime.latest.modern.get(groupId);
     const state = group === undefined ? 'Empty' : stateOf(group);
     const nowMs = this.#deps.clock.monotonicMs();
     const sinceMs = this.#rebalancingSinceMs.get(groupId) ?? nowMs;
-    this.#rebalancingSinceMs.delete(groupId);
-    if (state === 'Stable') this.#deps.meters.rebalanced(nowMs - sinceMs);
-    else if (state !== 'Empty') this.#rebalancingSinceMs.set(groupId, sinceMs);
+    const isNew = !this.#rebalancingSinceMs.delete(groupId);
+    if (state === 'Empty') return;
+    const { meters, history } = this.#deps;
+    if (isNew) history.rebalanceBegan(groupId, cause ?? 'its topics or their partitions changed');
+    if (state === 'Stable') {
+      meters.rebalanced(nowMs - sinceMs);
+      history.rebalanceEnded(groupId, nowMs - sinceMs);
+    } else this.#rebalancingSinceMs.set(groupId, sinceMs);
   }
 
   #topicsNow(groupId: string): GroupTopics {
@@ -338,8 +384,10 @@ export class ModernMembers {
       (member.classic ?? member).sessionTimeoutMs ?? this.#timesOf(groupId).sessionTimeoutMs;
     session.silent?.cancel();
     session.silent = this.#deps.timers.after(timeoutMs, () => {
-      const isOut = this.#change(groupId, (state, topics) =>
-        fenceMember(state.modern.get(groupId), memberId, topics),
+      const isOut = this.#change(
+        groupId,
+        (state, topics) => fenceMember(state.modern.get(groupId), memberId, topics),
+        this.#expiry(groupId, memberId, silenceText(timeoutMs)),
       );
       if (!isOut) this.#heard(groupId, memberId);
     });
@@ -359,11 +407,21 @@ export class ModernMembers {
     const timer = this.#deps.timers.after(timeoutMs, () => {
       // If the log refuses the removal, the next heartbeat restarts this timer.
       session.slow = undefined;
-      this.#change(groupId, (state, topics) =>
-        fenceSlowMember(state.modern.get(groupId), memberId, memberEpoch, topics),
+      const fault = `it did not give up its partitions within ${spanText(timeoutMs)}`;
+      this.#change(
+        groupId,
+        (state, topics) =>
+          fenceSlowMember(state.modern.get(groupId), memberId, memberEpoch, topics),
+        this.#expiry(groupId, memberId, fault),
       );
     });
     session.slow = { timer, memberEpoch };
+  }
+
+  /** Call it before the member is removed. */
+  #expiry(groupId: string, memberId: string, fault: string): Explain {
+    const member = this.#runtime.latest.modern.get(groupId)?.members.get(memberId);
+    return () => (member === undefined ? [] : [memberExpired(member, fault)]);
   }
 
   #forget(groupId: string, memberId: string): void {
@@ -382,11 +440,12 @@ export class ModernMembers {
   #change(
     groupId: string,
     change: (state: GroupState, topics: GroupTopics) => readonly GroupRecord[],
+    explain: Explain = NOTHING,
   ): boolean {
     try {
       const records = change(this.#runtime.latest, this.#topicsNow(groupId));
       this.#runtime.append(records);
-      if (records.length > 0) this.#changed(groupId, records);
+      if (records.length > 0) this.#changed(groupId, records, explain);
       return true;
     } catch (error) {
       if (error instanceof ApiError) return false;

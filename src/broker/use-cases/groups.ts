@@ -1,17 +1,19 @@
-import { unknownGroup } from '../../group/classic-messages.ts';
+import { type LeaveClaim, unknownGroup } from '../../group/classic-messages.ts';
 import { JOIN_EPOCH } from '../../group/modern-group.ts';
 import type { DescribedModernGroup } from '../../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
-import type { OffsetToCommit } from '../../group/offset-rules.ts';
+import { type OffsetToCommit, readsTopic } from '../../group/offset-rules.ts';
 import type { Right } from '../../model/acl.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
+import type { GroupHistory } from '../../rpc/generated/varve/v1/group.ts';
 import type { KafkaStarts } from '../groups/copy-offsets.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 import type { GroupMember, MemberSink, Membership } from '../groups/group-member.ts';
 import type { CommitRequest } from '../groups/group-offsets.ts';
+import { withVisiblePartitions } from './incidents.ts';
 import { checkNotTakenOver } from './queue-starts.ts';
-import { onCluster, onGroup, onTopic } from './rights.ts';
+import { type Need, onCluster, onGroup, onTopic } from './rights.ts';
 import {
   allowedItems,
   type Context,
@@ -34,11 +36,13 @@ export interface GroupUseCases {
   readonly describeModernGroup: GroupCoordinator['describeModern'];
   /** Undefined if the group does not exist, or uses the classic protocol. */
   findModernGroup(groupId: string): Promise<DescribedModernGroup | undefined>;
-  readonly deleteGroup: GroupCoordinator['delete'];
+  /** The group's recent events, and the partitions that were added to its topics meanwhile. */
+  groupHistory(groupId: string): Promise<GroupHistory>;
+  deleteGroup(groupId: string): Promise<ProtocolError>;
   readonly joinGroup: GroupCoordinator['join'];
   readonly syncGroup: GroupCoordinator['sync'];
   readonly heartbeatClassic: GroupCoordinator['heartbeat'];
-  readonly leaveGroup: GroupCoordinator['leave'];
+  leaveGroup(groupId: string, claims: readonly LeaveClaim[]): Promise<readonly ProtocolError[]>;
   readonly heartbeatModern: GroupCoordinator['heartbeatModern'];
   openMember(membership: Membership, sink: MemberSink): Promise<OpenMember>;
   commitAsMember(
@@ -53,7 +57,10 @@ export interface GroupUseCases {
   readonly fetchStableOffsets: GroupCoordinator['stableOffsets'];
   /** See `CopyOffsets.beginForKafka`. */
   beginInCopy(groupId: string, topic: string): Promise<KafkaStarts | undefined>;
-  readonly deleteOffsets: GroupCoordinator['deleteOffsets'];
+  deleteOffsets(
+    groupId: string,
+    partitions: readonly TopicPartition[],
+  ): Promise<readonly ProtocolError[]>;
 }
 
 const describe = (groupId: string): Right[] => [onGroup('Describe', groupId)];
@@ -96,18 +103,42 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
     needs: describe,
     run: async ({ groups }, groupId) => (await groups.shardOf(groupId)).describeModern(groupId),
   },
+  groupHistory: {
+    needs: describe,
+    async run({ groups, events: ofCluster, access, caller }, groupId) {
+      const { history, committed, offsets } = await groups.shardOf(groupId);
+      const { events, sinceMs } = history.of(groupId);
+      const has = (need: Need): boolean => access.shows(caller, need);
+      const isRead = readsTopic(committed, groupId);
+      const withOffsets = new Set(offsets.list(groupId).map(({ partition }) => partition.topic));
+      const growths = ofCluster
+        .after(0)
+        .filter(({ kind, timeMs }) => kind === 'partitions-added' && timeMs >= sinceMs)
+        .filter(({ subject }) => subject !== '' && (withOffsets.has(subject) || isRead(subject)))
+        .filter(({ subject }) => has(onTopic('Describe', subject)))
+        .map(({ id: _, ...event }) => event);
+      const all = [...growths, ...events.map((event) => withVisiblePartitions(event, has))];
+      return { sinceMs, events: all.sort((a, b) => a.timeMs - b.timeMs) };
+    },
+  },
   deleteGroup: {
     needs: (groupId) => [onGroup('Delete', groupId)],
     refused: ({ error }) => error,
     changes: (group) => [{ group }],
     rehearse: async ({ groups }, groupId) =>
       (await groups.shardOf(groupId)).offsets.checkDeleteGroup(groupId),
-    run: ({ groups }, groupId) => groups.delete(groupId),
+    run: ({ groups, caller }, groupId) => groups.delete(groupId, caller),
   },
-  joinGroup: { needs: read, run: ({ groups }, ...args) => groups.join(...args) },
+  joinGroup: {
+    needs: read,
+    run: ({ groups, caller }, groupId, asked) => groups.join(groupId, { ...asked, caller }),
+  },
   syncGroup: { needs: read, run: ({ groups }, ...args) => groups.sync(...args) },
   heartbeatClassic: { needs: read, run: ({ groups }, ...args) => groups.heartbeat(...args) },
-  leaveGroup: { needs: read, run: ({ groups }, ...args) => groups.leave(...args) },
+  leaveGroup: {
+    needs: read,
+    run: ({ groups, caller }, groupId, claims) => groups.leave(groupId, claims, caller),
+  },
   heartbeatModern: {
     needs: subscribe,
     run: ({ groups, caller }, beat) => groups.heartbeatModern({ ...beat, caller }),
@@ -141,7 +172,7 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
       onReadable(context, offsets, async (allowed) => allowed.map(() => Errors.NONE)),
     run: (context, groupId, request) =>
       onReadable(context, request.offsets, (offsets) =>
-        context.groups.commit(groupId, { ...request, offsets }),
+        context.groups.commit(groupId, { ...request, offsets }, context.caller),
       ),
   },
   fetchOffsets: {
@@ -174,6 +205,8 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
         (await context.groups.shardOf(groupId)).offsets.checkDelete(groupId, allowed),
       ),
     run: (context, groupId, partitions) =>
-      onReadable(context, partitions, (allowed) => context.groups.deleteOffsets(groupId, allowed)),
+      onReadable(context, partitions, (allowed) =>
+        context.groups.deleteOffsets(groupId, allowed, context.caller),
+      ),
   },
 };

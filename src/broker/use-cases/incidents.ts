@@ -170,14 +170,24 @@ function surveyOf({ members }: QuorumDescription, image: MetadataImage): QuorumS
   };
 }
 
+/** For an event whose changes name partitions. */
+export function withVisiblePartitions<Event extends Pick<ClusterEvent, 'changes'>>(
+  event: Event,
+  has: (need: Need) => boolean,
+): Event {
+  const topicOf = (name: string): string => name.slice(0, name.lastIndexOf('-'));
+  const changes = event.changes.filter(({ name }) => has(onTopic('Describe', topicOf(name))));
+  return { ...event, changes };
+}
+
 /** The part of an event that a caller may see. */
 function visible(event: ClusterEvent, has: (need: Need) => boolean): ClusterEvent[] {
   const { kind, subject } = event;
-  if (kind.startsWith('leaders') || kind === 'replicas-moving') {
-    const topicOf = (name: string): string => name.slice(0, name.lastIndexOf('-'));
-    const changes = event.changes.filter(({ name }) => has(onTopic('Describe', topicOf(name))));
-    return [{ ...event, changes }];
-  }
+  if (kind.startsWith('leaders') || kind === 'replicas-moving')
+    return [withVisiblePartitions(event, has)];
+  if (kind === 'queue-reset')
+    return has(onGroup('Describe', subject)) ? [withVisiblePartitions(event, has)] : [];
+  if (kind === 'partitions-added') return has(onTopic('Describe', subject || '*')) ? [event] : [];
   if (kind === 'topic-settings')
     return has(onTopic('DescribeConfigs', subject || '*')) ? [event] : [];
   if (kind === 'group-settings')

@@ -40,7 +40,8 @@ export const shareUseCases: UseCaseTable<ShareUseCases> = {
       onGroup('Read', groupId),
       ...(subscribedTopicNames ?? []).map((topic) => onTopic('Describe', topic)),
     ],
-    run: (context, beat) => context.shareGroups.heartbeat(beat, askerOf(context)),
+    run: (context, beat) =>
+      context.shareGroups.heartbeat({ ...beat, caller: context.caller }, askerOf(context)),
   },
   continueShareSession: {
     // A session remembers its partitions, so the right to read is asked for each of them, at each

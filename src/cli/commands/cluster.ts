@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { listPartitions } from '../../client/admin/partitions.ts';
 import { stateOf } from '../../client/health/observed.ts';
-import { changesText, headlineOf } from '../../model/event-text.ts';
+import { eventText } from '../../model/event-text.ts';
 import { printable } from '../../model/printable.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
@@ -86,11 +86,7 @@ export function addCluster(program: Command, context: CommandContext): void {
     withAdmin(context, options, async (admin, call) => {
       const events = await admin.listClusterEvents(call);
       await tellIfStale(admin, context);
-      const lines = events.map((event) => {
-        const changes = event.changes.length === 0 ? '' : ` (${changesText(event)})`;
-        const line = `${new Date(event.timeMs).toISOString()}  ${headlineOf(event)}${changes}; reason: ${event.reason}`;
-        return `${printable(line)}\n`;
-      });
+      const lines = events.map((event) => `${printable(eventText(event))}\n`);
       return { json: events, text: lines.join('') };
     }),
   );

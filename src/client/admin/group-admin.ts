@@ -56,9 +56,13 @@ export class GroupAdmin {
     return { groups, errors };
   }
 
-  async describe(groupId: string, options: CallOptions): Promise<GroupDescription> {
-    const { state, type, members, offsets, hasHiddenOffsets } = await this.#describe(
-      groupId,
+  async describe(
+    groupId: string,
+    { withEvents, ...options }: CallOptions & { readonly withEvents?: boolean },
+  ): Promise<GroupDescription> {
+    const { state, type, members, offsets, hasHiddenOffsets, history } = await this.#ask(
+      groupMethods.describeGroup,
+      { groupId, withEvents },
       options,
     );
     const committed = new Map(offsets.map((each) => [partitionName(each), each]));
@@ -104,7 +108,15 @@ export class GroupAdmin {
       (each) => each.offset >= 0 || each.memberId !== '' || each.lag !== 0,
     );
     const hidden = hasHiddenOffsets && { hasHiddenOffsets };
-    return { groupId, state, type, members, partitions: listed, ...hidden };
+    return {
+      groupId,
+      state,
+      type,
+      members,
+      partitions: listed,
+      ...hidden,
+      ...(history && { history }),
+    };
   }
 
   /** All partitions of the same topics. Records may wait where the group has no offset yet. */

@@ -13,7 +13,7 @@ export function groupMethods(calls: AdminCalls, admin: Admin, groups: GroupAdmin
     },
 
     async describeGroup(groupId, options = {}) {
-      calls.check('describeGroup', options);
+      calls.check('describeGroup', options, 'withEvents');
       return await groups.describe(groupId, options);
     },
 

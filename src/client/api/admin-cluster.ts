@@ -173,15 +173,15 @@ export interface ClusterEvent {
   /**
    * `broker-fenced`, `broker-unfenced`, `broker-removed`, `broker-degraded`, `broker-recovered`,
    * `broker-replaced`, `vote-passing`, `vote-settled`, `replicas-moving`, `leaders-moved`, `leaders-lost`,
-   * `topic-settings`, `group-settings` or `broker-settings`. More kinds may be added.
+   * `partitions-added`, `queue-reset`, `topic-settings`, `group-settings` or `broker-settings`. More kinds may be added.
    */
   readonly kind: string;
   /**
-   * The id of the broker, or the name of the topic or group. Empty for all brokers, and for several
-   * things.
+   * The id of the broker, or the name of the topic, group or queue. Empty for all brokers, and for
+   * several things.
    */
   readonly subject: string;
-  /** How many partitions, topics or groups it concerns; 1 if it has a subject. */
+  /** How many partitions, topics or groups it concerns. */
   readonly count: number;
   /** The first few changes, without those of topics that the caller may not describe. */
   readonly changes: readonly EventChange[];

@@ -1,5 +1,6 @@
 import type { TopicPartition } from '../../model/ids.ts';
 import type { VarveError } from '../errors.ts';
+import type { EventChange } from './admin-cluster.ts';
 import type { CallOptions, Outcome, ValidateOption } from './calls.ts';
 import type { StartPosition, TopicChoice } from './consumer.ts';
 
@@ -56,6 +57,36 @@ export interface GroupDescription extends Omit<GroupListing, 'coordinatorId'> {
   readonly partitions: readonly GroupPartition[];
   /** Set if all its offsets are of deleted topics. */
   readonly hasHiddenOffsets?: true;
+  /** Set by `withEvents`, unless the coordinator is older than 0.6.0. */
+  readonly history?: GroupHistory;
+}
+
+/** What the coordinator remembers of a group. Its log has what came before. */
+export interface GroupHistory {
+  /** It knows nothing of the time before, in ms since 1970. */
+  readonly sinceMs: number;
+  /** The oldest first. */
+  readonly events: readonly GroupEvent[];
+}
+
+/** Something that has happened to a group. */
+export interface GroupEvent {
+  /** In ms since 1970. */
+  readonly timeMs: number;
+  /**
+   * `member-joined`, `member-rejoined`, `member-left`, `member-expired`, `rebalance-began`,
+   * `rebalance-ended`, `offsets-reset`, `offsets-deleted`, `group-deleted` or `partitions-added`.
+   * More kinds may be added.
+   */
+  readonly kind: string;
+  /** The id of the member, or the name of the topic. Empty for other kinds. */
+  readonly subject: string;
+  /** How many offsets it concerns; 1 for other kinds. */
+  readonly count: number;
+  /** The first few changes, without those of topics that the caller may not describe. */
+  readonly changes: readonly EventChange[];
+  /** Its cause, or who has asked for it. */
+  readonly reason: string;
 }
 
 /** The result of `listGroups`. */
@@ -98,8 +129,13 @@ export interface GroupMethods {
   /**
    * A consumer group with its members, assignments and offsets. Fails with GROUP_ID_NOT_FOUND if
    * there is none.
+   *
+   * @param options `withEvents` adds its recent joins, expiries, rebalances and resets
    */
-  describeGroup(groupId: string, options?: CallOptions): Promise<GroupDescription>;
+  describeGroup(
+    groupId: string,
+    options?: CallOptions & { readonly withEvents?: boolean },
+  ): Promise<GroupDescription>;
 
   /**
    * Sets the offsets of a consumer group without members. Creates the group if it does not exist.

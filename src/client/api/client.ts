@@ -195,7 +195,10 @@ export interface ClientOptions {
   readonly loadPassword?: () =>
     | { readonly username: string; readonly password: string }
     | Promise<{ readonly username: string; readonly password: string }>;
-  /** The name of this application, for quotas and the audit log. Nothing proves it. */
+  /**
+   * The name of this application, for quotas, the audit log, and the members of groups. Nothing
+   * proves it.
+   */
   readonly clientId?: string | undefined;
   /** Where log lines go; without it `connect` turns warnings into warnings of the process. */
   readonly logger?: Logger;

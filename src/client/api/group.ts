@@ -49,7 +49,7 @@ export interface GroupConsumerOptions<
    * partitions back.
    */
   readonly instanceId?: string;
-  /** The application, as tools show it; `varve` by default. */
+  /** The application, as tools show it. By default the `clientId` of `connect`, or else `varve`. */
   readonly clientId?: string;
   /** Called before records of new partitions come; they wait until it is done. */
   readonly onAssigned?: (partitions: readonly TopicPartition[]) => void | Promise<void>;

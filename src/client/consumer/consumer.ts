@@ -33,6 +33,8 @@ const NAMED_MAX = 10;
 /** The dependencies that a consumer shares with its client. */
 export interface ConsumerDeps extends FetcherDeps {
   readonly requestTimeoutMs: number;
+  /** As given to `connect`. */
+  readonly clientId?: string | undefined;
   readonly onClosed: () => void;
   /** Given if the application runs the loop. */
   readonly isClientClosed?: () => boolean;

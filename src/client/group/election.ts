@@ -11,6 +11,8 @@ export interface ElectionSettings {
   readonly topic: string;
   /** The version of the member's code. */
   readonly version: number | string | undefined;
+  /** Begins the member's id. Its client id cannot name it, as instances compare theirs. */
+  readonly name?: string | undefined;
   readonly sessionTimeoutMs: number;
   readonly requestTimeoutMs: number;
 }

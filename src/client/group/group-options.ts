@@ -68,12 +68,16 @@ const STORED_GROUP =
 /** Checks the options and fills in what is not given. */
 export function groupSettings(
   options: GroupConsumerOptions<Serialization, Serialization>,
-  defaults: { readonly requestTimeoutMs: number },
+  defaults: { readonly requestTimeoutMs: number; readonly clientId?: string | undefined },
 ): GroupSettings {
   onlyKnown('a member of a group', options, groupOptionNames);
   const { group, from = 'earliest', commit = 'auto', commitIntervalMs = 500 } = options;
   const { sessionTimeoutMs = 10_000, rebalanceTimeoutMs = MAX_TIMEOUT_MS } = options;
-  const { instanceId = '', clientId = 'varve', closeTimeoutMs = 10_000 } = options;
+  const {
+    instanceId = '',
+    clientId = defaults.clientId || 'varve',
+    closeTimeoutMs = 10_000,
+  } = options;
   if (text('group', group) === '') {
     throw argumentError('option `group` is empty; give the id of a group');
   }

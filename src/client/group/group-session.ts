@@ -26,6 +26,8 @@ export interface GroupSessionSettings {
   readonly group: string;
   readonly instanceId: string;
   readonly clientId: string;
+  /** Begins the member's id in place of the client id. */
+  readonly name?: string | undefined;
   readonly rack: string;
   readonly topics: readonly string[];
   readonly topicPattern: string;
@@ -122,7 +124,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     this.#env = env;
     this.#deps = deps;
     this.#events = events;
-    const name = settings.clientId.slice(0, MAX_NAME_LENGTH).toWellFormed();
+    const name = (settings.name || settings.clientId).slice(0, MAX_NAME_LENGTH).toWellFormed();
     this.#proposedId = `${name}-${randomId(env.random)}`;
     this.#stopBeating = this.#beat();
     void this.#connect();

@@ -1,19 +1,18 @@
 import type { VNode } from 'preact';
-import { changesText, headlineOf } from '../../model/event-text.ts';
-import type { ClusterEvent } from '../../rpc/generated/varve/v1/admin.ts';
+import { changesText, headlineOf, type Told } from '../../model/event-text.ts';
 import { Card } from './components.tsx';
 import { Show, useCall } from './data.tsx';
 import { capital, timeInSeconds } from './format.ts';
 import { type Column, Table } from './table.tsx';
 
-const columns: readonly Column<ClusterEvent>[] = [
+const columns: readonly Column<Told & { readonly id: number }>[] = [
   { name: 'Time', kind: 'when', cell: (row) => timeInSeconds(row.timeMs) },
   {
     name: 'Event',
     kind: 'name',
     cell: (row) => (
       <>
-        <span class={/-(fenced|degraded|lost)$/.test(row.kind) ? 'bad' : ''}>
+        <span class={/-(fenced|degraded|lost|expired)$/.test(row.kind) ? 'bad' : ''}>
           {capital(headlineOf(row))}
         </span>
         <small>{changesText(row).replaceAll(' -> ', '\u00a0→\u00a0')}</small>
@@ -22,6 +21,23 @@ const columns: readonly Column<ClusterEvent>[] = [
   },
   { name: 'Reason', kind: 'name', cell: (row) => capital(row.reason) },
 ];
+
+/** Shows the newest first. */
+export const EventTable = ({
+  events,
+  empty,
+}: {
+  events: readonly Told[];
+  empty: string;
+}): VNode => (
+  <Table
+    rows={events.map((event, id) => ({ ...event, id })).reverse()}
+    columns={columns}
+    id={(row) => row.id}
+    empty={empty}
+    pageSize={8}
+  />
+);
 
 export function Events({ isStale }: { isStale: boolean }): VNode | false {
   const loaded = useCall('events', {});
@@ -33,13 +49,7 @@ export function Events({ isStale }: { isStale: boolean }): VNode | false {
       ) : (
         <Show loaded={{ data: loaded.data }}>
           {(events) => (
-            <Table
-              rows={events.toReversed()}
-              columns={columns}
-              id={(row) => row.id}
-              empty="No broker, leader or setting has changed."
-              pageSize={8}
-            />
+            <EventTable events={events} empty="No broker, leader or setting has changed." />
           )}
         </Show>
       )}

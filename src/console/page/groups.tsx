@@ -14,6 +14,7 @@ import {
   Warnings,
 } from './components.tsx';
 import { Show, useCall } from './data.tsx';
+import { EventTable } from './events.tsx';
 import { atLeast, count, someOf, timeInSeconds, UNKNOWN } from './format.ts';
 import { groupActions, resetOffsets } from './forms.tsx';
 import { href } from './route.ts';
@@ -121,7 +122,7 @@ export function GroupPage({ name }: { name: string }): VNode {
   );
 }
 
-const Group = ({ lag, missing, lags, members, partitions, type }: GroupView): VNode => (
+const Group = ({ lag, missing, lags, members, partitions, type, history }: GroupView): VNode => (
   <>
     <Missing count={missing} of="The lag lacks" />
     <Stats
@@ -150,5 +151,10 @@ const Group = ({ lag, missing, lags, members, partitions, type }: GroupView): VN
         empty="The group has committed no offsets."
       />
     </Card>
+    {history && (
+      <Card title="Latest events" note={`Since ${timeInSeconds(history.sinceMs)}`}>
+        <EventTable events={history.events} empty="No member or offset has changed." />
+      </Card>
+    )}
   </>
 );

@@ -98,10 +98,12 @@ export async function groupsView({
 
 export async function groupView(session: Session, groupId: string): Promise<GroupView> {
   const admin = session.adminFor('group', groupId);
-  const group = await admin.describeGroup(groupId, BRIEFLY).catch((error: unknown) => {
-    if (!VarveError.is(error) || !error.retriable) throw error;
-    throw new Refusal(503, `the coordinator of this group cannot be asked: ${errorText(error)}`);
-  });
+  const group = await admin
+    .describeGroup(groupId, { ...BRIEFLY, withEvents: true })
+    .catch((error: unknown) => {
+      if (!VarveError.is(error) || !error.retriable) throw error;
+      throw new Refusal(503, `the coordinator of this group cannot be asked: ${errorText(error)}`);
+    });
   return { ...group, ...lagOf(group), lags: session.monitor.lags.of(groupId) };
 }
 

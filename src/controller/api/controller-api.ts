@@ -1,4 +1,4 @@
-import { type Caller, nodeCaller } from '../../model/caller.ts';
+import { askedBy, type Caller } from '../../model/caller.ts';
 import type { ProtocolError } from '../../model/errors.ts';
 import type { BrokerEpoch, NodeId, ProducerId } from '../../model/ids.ts';
 import type { HandOver } from '../../replication/tail-checks.ts';
@@ -248,9 +248,6 @@ export type ArgumentsOf<Name extends OperationName> =
     : Parameters<ControllerApi[Name]>;
 export type ResultOf<Name extends OperationName> = Awaited<ReturnType<ControllerApi[Name]>>;
 
-const askedBy = ({ principal, host }: Caller, what = 'it'): string =>
-  `${principal === nodeCaller.principal ? 'a node' : principal}${host && ` at ${host}`} asked for ${what}`;
-
 function electionText({ isUnclean, withoutWitness }: ElectionRequest): string {
   if (withoutWitness) return 'going on without a witness';
   return isUnclean ? 'an unclean election' : 'the preferred leaders';
@@ -298,8 +295,12 @@ export const operations: {
   createPartitions: {
     isRepeatable: ifOnlyChecked,
     isReadBack: true,
-    run: ({ controller }, more, validateOnly = false) =>
-      controller.plan(validateOnly, (plan, context) => createPartitions(plan, more, context)),
+    run: ({ controller, caller }, more, validateOnly = false) =>
+      controller.plan(
+        validateOnly,
+        (plan, context) => createPartitions(plan, more, context),
+        askedBy(caller),
+      ),
   },
   alterTopicConfigs: {
     isRepeatable: ifOnlyChecked,
@@ -440,8 +441,8 @@ export const operations: {
   resetQueue: {
     isRepeatable: always,
     isReadBack: true,
-    run: ({ controller }, request) =>
-      controller.plan(request.validateOnly, (plan) => resetQueue(plan, request)),
+    run: ({ controller, caller }, request) =>
+      controller.plan(request.validateOnly, (plan) => resetQueue(plan, request), askedBy(caller)),
   },
   deleteQueue: {
     isRepeatable: never,
@@ -451,11 +452,14 @@ export const operations: {
   changeShareGroup: {
     isRepeatable: always,
     isReadBack: true,
-    run: ({ controller }, request) =>
-      controller.plan(false, (plan, context) => {
-        changeShareGroup(plan, request, context);
-        return {};
-      }),
+    run: ({ controller, caller }, request) =>
+      controller
+        .plan(
+          false,
+          (plan, context) => changeShareGroup(plan, request, context),
+          askedBy(caller, 'a change of a share group'),
+        )
+        .then(() => ({})),
   },
   noteSettledLetters: {
     isRepeatable: always,

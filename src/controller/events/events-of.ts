@@ -17,6 +17,8 @@ export type EventKind =
   | 'replicas-moving'
   | 'leaders-moved'
   | 'leaders-lost'
+  | 'partitions-added'
+  | 'queue-reset'
   | 'topic-settings'
   | 'group-settings'
   | 'broker-settings';
@@ -47,7 +49,8 @@ export const eventsOf = (
   records: readonly MetadataRecord[],
 ): Happening[] => [
   ...records.flatMap((record) => brokerEvent(before, record) ?? []),
-  ...settingEvents(before, records),
+  ...subjectEvents(before, records),
+  ...records.flatMap((record) => queueReset(before, record) ?? []),
   ...leaderEvents(before, records),
   ...moveEvents(before, records),
 ];
@@ -133,8 +136,49 @@ function moveEvents({ topics }: MetadataImage, records: readonly MetadataRecord[
   ];
 }
 
-function settingEvents(before: MetadataImage, records: readonly MetadataRecord[]): Happening[] {
-  const changed = records.flatMap((record) => settingChange(before, record) ?? []);
+/** The starts in topics that the queue has read before. A new topic gets its first ones. */
+function queueReset(
+  { queues, topics }: MetadataImage,
+  record: MetadataRecord,
+): Happening | undefined {
+  const queue = record.type === 'queue' ? queues.get(record.name) : undefined;
+  if (record.type !== 'queue' || queue === undefined) return undefined;
+  const newest = queue.starts.reduce((most, { epoch }) => Math.max(most, epoch), -1);
+  const changes = record.starts.flatMap(({ topicId, partition, offset, epoch }) => {
+    const topic = topics.get(topicId)?.name;
+    if (epoch <= newest || topic === undefined || !queue.topics.includes(topic)) return [];
+    return { name: partitionName({ topic, partition }), after: `${offset}` };
+  });
+  if (changes.length === 0) return undefined;
+  const [subject, count] = [queue.name, changes.length];
+  return { kind: 'queue-reset', subject, count, changes: changes.slice(0, NAMED_MAX) };
+}
+
+interface SubjectChange {
+  readonly kind: EventKind;
+  readonly subject: string;
+  readonly change: EventChange;
+}
+
+/** A new topic has not grown. */
+function growths({ topics }: MetadataImage, records: readonly MetadataRecord[]): SubjectChange[] {
+  const counts = new Map(
+    records.flatMap((each) => (each.type === 'partition' ? [[each.topicId, each.index + 1]] : [])),
+  );
+  return [...counts].flatMap(([topicId, count]) => {
+    const topic = topics.get(topicId);
+    if (topic === undefined || count <= topic.partitions.length) return [];
+    const change = { name: 'partitions', before: `${topic.partitions.length}`, after: `${count}` };
+    return { kind: 'partitions-added', subject: topic.name, change };
+  });
+}
+
+/** One event of a kind for each topic, group or broker. */
+function subjectEvents(before: MetadataImage, records: readonly MetadataRecord[]): Happening[] {
+  const changed = [
+    ...records.flatMap((record) => settingChange(before, record) ?? []),
+    ...growths(before, records),
+  ];
   return [...Map.groupBy(changed, ({ kind }) => kind)].flatMap(([kind, ofKind]) => {
     const events = Array.from(
       Map.groupBy(ofKind, ({ subject }) => subject),
@@ -155,7 +199,7 @@ function settingEvents(before: MetadataImage, records: readonly MetadataRecord[]
 function settingChange(
   { topics, groupConfigs, brokerConfigs, topicDefaults }: MetadataImage,
   record: MetadataRecord,
-): { kind: EventKind; subject: string; change: EventChange } | undefined {
+): SubjectChange | undefined {
   const of = (kind: EventKind, subject: string, values?: ReadonlyMap<string, string>) => {
     const { key: name, value } = record as { key: string; value: string | null };
     const [before, after] = [values?.get(name), value ?? undefined];

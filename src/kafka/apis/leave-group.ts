@@ -27,11 +27,12 @@ const response = {
 export const leaveGroup: Api = api(
   { key: 13, name: 'LeaveGroup', versions: '0-5', flexible: '4+', request, response },
   async ({ groupId, memberId, members }, { broker, version }) => {
-    const only = { memberId, groupInstanceId: null };
+    const only = { memberId, groupInstanceId: null, reason: null };
     const leaving = version >= 3 ? members : [only];
     const claims = leaving.map(({ groupInstanceId: instanceId, ...member }) => ({
       memberId: member.memberId,
       instanceId,
+      reason: member.reason,
     }));
     try {
       const errors = await broker.leaveGroup(groupId, claims);

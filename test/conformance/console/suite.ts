@@ -257,6 +257,7 @@ export const consoleSuite: Suite<Scenes> = {
         assert.equal(await lag(), ORDERS);
         await confirm(page, 'Reset the offsets');
         assert.equal(await lag(), ORDERS - 600);
+        await see(card(page, 'Latest events'), 'as client varve-console');
       },
     ),
 

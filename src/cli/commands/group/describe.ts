@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { describesAll } from '../../../client/admin/describes-all.ts';
 import type { GroupDescription, GroupMember } from '../../../client/main.ts';
+import { eventText } from '../../../model/event-text.ts';
 import { printable } from '../../../model/printable.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import { withClient } from '../../cluster/connection.ts';
@@ -10,10 +11,12 @@ import { formatCount } from '../../output/progress.ts';
 import { showOrWatch } from '../../output/watch.ts';
 import { tellOpenTransactions } from '../../warnings/transaction-notice.ts';
 
+const EVENTS_SHOWN = 15;
+
 export function addDescribe(noun: Command, context: CommandContext): void {
   const describe = noun
     .command('describe')
-    .description('show who reads which partition, and how many records it is behind')
+    .description('show who reads which partition, how far behind it is, and the recent events')
     .argument('<GROUP>')
     .option('--watch', 'show it again every two seconds');
   addAdminOptions(describe).action((groupId, options) =>
@@ -22,7 +25,7 @@ export function addDescribe(noun: Command, context: CommandContext): void {
       if (!(await describesAll(client.admin(), 'topic', { signal })))
         context.errors.tell('note: the lag leaves out topics that you may not describe\n');
       await showOrWatch(options, context, async () => {
-        const group = await client.admin().describeGroup(groupId, { signal });
+        const group = await client.admin().describeGroup(groupId, { signal, withEvents: true });
         const topics = new Set(group.partitions.map(({ topic }) => topic));
         if (options.json) {
           const described =
@@ -65,6 +68,7 @@ const groupJson = (group: GroupDescription, topicIds: ReadonlyMap<string, string
     metadata: each.metadata,
     committedMs: orNull(each.committedMs),
   })),
+  history: group.history ?? null,
 });
 
 const orNull = (value: number): number | null => (value < 0 ? null : value);
@@ -89,7 +93,22 @@ function groupText(group: GroupDescription): string {
     members.length === 0
       ? 'no members\n'
       : formatColumns(['MEMBER', 'CLIENT', 'HOST', 'READS'], members.map(memberRow)),
+    historyText(group),
   ].join('');
+}
+
+function historyText({ history }: GroupDescription): string {
+  if (history === undefined) return '';
+  const { events, sinceMs } = history;
+  const since = `events since ${new Date(sinceMs).toISOString()}`;
+  const head =
+    events.length > EVENTS_SHOWN
+      ? `the last ${EVENTS_SHOWN} of ${events.length} ${since} (--json has all):`
+      : events.length === 0
+        ? `no ${since}`
+        : `${since}:`;
+  const lines = [head, ...events.slice(-EVENTS_SHOWN).map(eventText)];
+  return `\n${lines.map(printable).join('\n')}\n`;
 }
 
 const orDash = (value: number): number | string => (value < 0 ? '-' : value);

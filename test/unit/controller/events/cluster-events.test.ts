@@ -45,6 +45,27 @@ test('one node logs a fence and its moved leaders, once and with the reason', as
   ]);
 });
 
+test('added partitions and the reset of a queue are logged with who asked', async () => {
+  const { cluster, admin, logged } = await world();
+  await cluster.run(admin.createTopic({ name: 'u', partitionCount: 1 }));
+  await cluster.run(admin.createQueue('q', { topics: ['t'], from: 'latest' }));
+  await cluster.run(admin.createQueue('q', { topics: ['t', 'u'], from: 'latest' }));
+  await cluster.run(
+    admin.resetQueue('q', { topics: [{ topic: 't', partition: 1 }], to: 'earliest' }),
+  );
+  await cluster.run(admin.createPartitions([{ name: 'u', totalCount: 4 }], { force: true }));
+  const reason = expect.stringMatching(/^User:ANONYMOUS .*asked for it$/);
+  expect(logged('partitions were added to a topic')).toEqual([
+    { topic: 'u', changes: ['partitions: 1 -> 4'], reason },
+  ]);
+  expect(logged('a queue was reset')).toEqual([{ queue: 'q', changes: ['t-1: 0'], reason }]);
+  const events = await cluster.run(admin.listClusterEvents());
+  expect(events.slice(-2).map(headlineOf)).toEqual([
+    'queue q was reset',
+    'topic u got more partitions',
+  ]);
+});
+
 test('a power cut and an orderly stop have reasons of their own', async () => {
   const { cluster, others, logged } = await world();
   await cluster.stop(others[0]);

@@ -105,6 +105,7 @@ export interface GroupListing {
 
 export interface DescribeGroupRequest {
   readonly groupId: string;
+  readonly withEvents?: boolean | undefined;
 }
 
 export interface DescribeGroupResponse {
@@ -113,6 +114,27 @@ export interface DescribeGroupResponse {
   readonly members: readonly GroupMember[];
   readonly offsets: readonly GroupOffset[];
   readonly hasHiddenOffsets: boolean;
+  readonly history?: GroupHistory | undefined;
+}
+
+export interface GroupHistory {
+  readonly sinceMs: number;
+  readonly events: readonly GroupEvent[];
+}
+
+export interface GroupEvent {
+  readonly timeMs: number;
+  readonly kind: string;
+  readonly subject: string;
+  readonly count: number;
+  readonly changes: readonly GroupEventChange[];
+  readonly reason: string;
+}
+
+export interface GroupEventChange {
+  readonly name: string;
+  readonly before?: string | undefined;
+  readonly after?: string | undefined;
 }
 
 export interface GroupMember {

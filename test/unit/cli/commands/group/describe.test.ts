@@ -5,6 +5,8 @@ import { HeldTimers } from '../../../../support/held-timers.ts';
 import { varveAtBroker } from '../../at-broker.ts';
 import { Captured, varve } from '../../run-varve.ts';
 
+const SLOW = { timeout: 20_000 };
+
 const { broker, run } = await varveAtBroker();
 const client = await broker.connect();
 afterAll(() => client.close());
@@ -65,7 +67,45 @@ test('a group is shown with its members and how far each partition is behind', a
     },
   ]);
   await consumer.close();
-  expect((await run(['group', 'describe', 'g'])).stdout).toMatch(/ -\nno members\n$/);
+  expect((await run(['group', 'describe', 'g'])).stdout).toMatch(/ -\nno members\n\nevents since/);
+});
+
+test('the events of a group name the application, and who has reset it or added partitions', async () => {
+  await run(['topic', 'create', 'bills', '--partitions', '1']);
+  const named = await broker.connect({ clientId: 'billing' });
+  await named.admin().resetGroupOffsets('told', [{ topic: 'bills', to: 'earliest' }]);
+  const assigned = Promise.withResolvers();
+  const member = named.consumer({ group: 'told', topics: ['bills'], onAssigned: assigned.resolve });
+  const running = member.run(() => {});
+  await assigned.promise;
+  await named.close();
+  await running;
+  await run(['topic', 'alter', 'bills', '--partitions', '2', '--yes']);
+  const { stdout } = await run(['group', 'describe', 'told']);
+  const asked = 'reason: User:ANONYMOUS at 127.0.0.1 asked for it';
+  const lines = stdout.split('\n\n')[1].replaceAll(/\d{4}-\S+Z|-[\w-]{22}/g, '');
+  expect(lines.trimEnd().split('\n').slice(1).toSorted()).toEqual([
+    `  1 offset was reset (bills-0: none -> 0); ${asked}, as client billing`,
+    '  a rebalance began; reason: member billing joined',
+    expect.stringMatching('^  a rebalance ended; '),
+    `  member billing joined; ${asked}, as client billing`,
+    `  member billing left; ${asked}, as client billing`,
+    `  topic bills got more partitions (partitions: 1 -> 2); ${asked}`,
+  ]);
+  const { history } = JSON.parse((await run(['group', 'describe', 'told', '--json'])).stdout);
+  expect(history.events[0]).toMatchObject({ kind: 'offsets-reset', changes: [{ after: '0' }] });
+  expect(await client.admin().describeGroup('told')).not.toHaveProperty('history');
+});
+
+test('the clientId of connect names the members of pipelines, unless a member has its own', async () => {
+  const named = await broker.connect({ clientId: 'billing' });
+  void named.pipeline({ group: 'piped', topics: ['empty'] }, () => []);
+  void named.consumer({ group: 'own', topics: ['empty'], clientId: 'other' }).run(() => {});
+  const membersOf = (group) => async () => (await client.admin().describeGroup(group)).members;
+  const memberId = expect.stringMatching(/^billing-/);
+  await expect.poll(membersOf('piped'), SLOW).toMatchObject([{ memberId, clientId: 'billing' }]);
+  await expect.poll(membersOf('own'), SLOW).toMatchObject([{ clientId: 'other' }]);
+  await named.close();
 });
 
 test('a group that is not there is not found', async () => {

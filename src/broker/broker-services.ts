@@ -21,6 +21,7 @@ import type { TopicLogConfig } from '../log/topic-config.ts';
 import type { LoginConfig } from '../login/login-config.ts';
 import { Logins } from '../login/logins.ts';
 import { activeStandby, GROUPS_TOPIC, topicByName } from '../metadata/image.ts';
+import { nodeCaller } from '../model/caller.ts';
 import type { BrokerEpoch, NodeId } from '../model/ids.ts';
 import type { Problem } from '../model/problems.ts';
 import type { StateBudget } from '../model/state-budget.ts';
@@ -299,7 +300,7 @@ export function makeServices(
     meters: byPartition,
     gate,
     compression: new CompressionQueue(deps),
-    ownPolicyOf: writePolicies(NO_ERASING),
+    ownPolicyOf: writePolicies(NO_ERASING, { ...nodeCaller, mayCopy: () => false }),
   });
   const erasures: Erasures = new Erasures({
     ...deps,

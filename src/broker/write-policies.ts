@@ -3,6 +3,7 @@ import type { MetadataImage } from '../metadata/image.ts';
 import { queueOfRedriveTopic } from '../metadata/queues.ts';
 import type { RedriveFence } from './erasures/redrive-fence.ts';
 import { type EraseGuard, keyedWrites } from './keys/keyed-writes.ts';
+import type { Writer } from './keys/principals.ts';
 import type { PolicyOf, WritePolicy } from './produce/write-policy.ts';
 
 export interface WritePoliciesDeps {
@@ -12,15 +13,15 @@ export interface WritePoliciesDeps {
 }
 
 /** Chooses the `WritePolicy` by the kind of a topic, for a writer with this guard. */
-export type WritePolicies = (guard: EraseGuard) => PolicyOf;
+export type WritePolicies = (guard: EraseGuard, writer: Writer) => PolicyOf;
 
 export function writePoliciesOf(deps: WritePoliciesDeps): WritePolicies {
   const redriven: WritePolicy = (_, records) => ({
     refusal: deps.redriveFence.refusal(deps.replicas.image, records, 'client'),
   });
-  return (guard) =>
+  return (guard, writer) =>
     ({ log: { config }, topicPartition: { topic } }) => {
-      if (hasVersions(config)) return keyedWrites(deps.partitionCount(topic), guard);
+      if (hasVersions(config)) return keyedWrites(deps.partitionCount(topic), guard, writer);
       const isRedrive = config.hasDeadLetters && queueOfRedriveTopic(topic) !== undefined;
       return isRedrive ? redriven : undefined;
     };

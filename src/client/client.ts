@@ -74,6 +74,8 @@ const FIRST_CALL_TIMEOUT_MS = 10_000;
 /** The size of a message without its batch. */
 const MESSAGE_OVERHEAD_BYTES = 4096;
 
+type Reading = Pick<ConsumerDeps, 'isMerged' | 'group'>;
+
 /** Producers and consumers. */
 interface Closable {
   close(options?: CloseOptions): Promise<void>;
@@ -283,7 +285,7 @@ class Client implements api.Client {
     // A table's view is the same in any order, so no partition need wait for another.
     const isMerged = !(applyAppend in options);
     return this.#track(
-      (onClosed) => new Projection(any, this.#projectionDeps(topic, onClosed, isMerged)),
+      (onClosed) => new Projection(any, this.#projectionDeps(topic, onClosed, { isMerged })),
     );
   }
 
@@ -292,8 +294,9 @@ class Client implements api.Client {
     options: NamedProjectionOptions<Tx, K, V>,
   ): DatabaseProjection {
     const any = options as NamedOptions;
+    const reading = { group: `${any?.name}.projection` };
     return this.#track(
-      (onClosed) => new DatabaseProjection(any, this.#projectionDeps(topic, onClosed)),
+      (onClosed) => new DatabaseProjection(any, this.#projectionDeps(topic, onClosed, reading)),
     );
   }
 
@@ -305,13 +308,13 @@ class Client implements api.Client {
   #projectionDeps(
     topic: string | readonly string[],
     onClosed: () => void,
-    isMerged?: boolean,
+    reading: Reading,
   ): ProjectionDeps {
     const logger = this.#logger.child({ component: 'projection', topic: `${topic}` });
     return {
       topics: [topic].flat(),
       replay: (options, onWaiting) =>
-        this.#replay(topic, options, { needsTombstones: true, onWaiting }, isMerged),
+        this.#replay(topic, options, { needsTombstones: true, onWaiting }, reading),
       admin: this.#admin,
       election: (settings) =>
         new Election({ ...settings, name: this.#clientId }, this.#env, {
@@ -387,7 +390,7 @@ class Client implements api.Client {
     topic: string | readonly string[],
     options: ReplayOptions<Serialization, Serialization>,
     hooks: Pick<ReplayDeps<unknown, unknown>, 'needsTombstones' | 'onWaiting'>,
-    isMerged = true,
+    { isMerged = true, group }: Reading = {},
   ): Replay<unknown, unknown> {
     return new Replay(topic, options, {
       admin: this.admin(),
@@ -404,6 +407,7 @@ class Client implements api.Client {
             ...events,
             isReplay: true,
             isMerged,
+            group,
             isClientClosed: () => this.#isClosed,
             ...this.#consumerDeps(onClosed),
           });

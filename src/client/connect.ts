@@ -11,6 +11,7 @@ import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import type { Client, ConnectOptions } from './api/client.ts';
 import { type ClientPorts, openClient } from './client.ts';
 import { clientTls } from './cluster/client-tls.ts';
+import { loadMetrics } from './metrics.ts';
 import { onlyKnown } from './options.ts';
 import { loadTracing } from './tracing.ts';
 import { warningLogger } from './warnings.ts';
@@ -55,7 +56,8 @@ export async function connectWith(
   const logger = unfailingLogger(options.logger ?? warningLogger(warnProcess));
   const tls = await clientTls(options, timers, logger);
   const tracing = options.tracing === false ? undefined : await loadTracing();
-  const env = { clock, timers, random: new NodeRandom(), tracing, uncaughtErrors };
+  const metrics = await loadMetrics(clock);
+  const env = { clock, timers, random: new NodeRandom(), tracing, metrics, uncaughtErrors };
   const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
   const transport = new GrpcConnector({ onUnexpectedError }, env);
   return openClient({ ...options, logger }, { env, transport, tls, takesAnyCluster });

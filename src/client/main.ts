@@ -173,6 +173,7 @@ export type {
   EntityState,
   EventContext,
   Handled,
+  LoadOptions,
   SnapshotOptions,
   StateOptions,
 } from './api/entity.ts';
@@ -277,7 +278,7 @@ export type {
   TransactionalProducerOptions,
 } from './api/transaction.ts';
 export { connect } from './connect.ts';
-export { headerText } from './consumer/record-headers.ts';
+export { causedBy, headerText } from './consumer/record-headers.ts';
 export type {
   ClientErrorCode,
   FailedRecord,

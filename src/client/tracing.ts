@@ -1,25 +1,19 @@
 import type * as OpenTelemetry from '@opentelemetry/api';
 import type { RecordHeader } from '../records/record.ts';
 import type { ConsumedBatch } from './api/records.ts';
-import type { AnyRecord, Tracing } from './client-env.ts';
+import type { AnyRecord, Call, Tracing } from './client-env.ts';
 import type { Puller } from './consumer/pull-iterator.ts';
 import { headerText } from './consumer/record-headers.ts';
+import { type Api, apiFor, attributesOf, errorTypeOf } from './opentelemetry.ts';
 
-type Api = typeof OpenTelemetry;
 type AnyBatch = ConsumedBatch<unknown, unknown>;
 
-/** Where every copy of the API 1.x keeps the tracer provider that an application has registered. */
-const REGISTRY = Symbol.for('opentelemetry.js.api.1');
 /** The default limit of the SDK. */
 const MAX_LINKS = 128;
 
-/**
- * Undefined unless the application has registered a tracer provider. Other applications load
- * nothing.
- */
+/** Undefined unless the application has registered a tracer provider. */
 export async function loadTracing(): Promise<Tracing | undefined> {
-  if (Reflect.get(globalThis, REGISTRY)?.trace === undefined) return undefined;
-  const api = await import('@opentelemetry/api').catch(() => undefined);
+  const api = await apiFor('trace');
   return api && new Spans(api);
 }
 
@@ -36,16 +30,16 @@ class Spans implements Tracing {
     this.#tracer = api.trace.getTracer('varve');
   }
 
-  send<T>(records: readonly { readonly topic: string }[], work: () => Promise<T>): Promise<T> {
-    // The producer has not checked the records yet.
-    const first = records[0]?.topic;
-    const topic = records.every((record) => record?.topic === first) ? first : undefined;
+  call<T>({ operation, topic, count = 1, isStep }: Call, work: () => Promise<T>): Promise<T> {
     const attributes = {
-      ...attributesOf('send', topic),
-      ...(records.length === 1 ? {} : { 'messaging.batch.message_count': records.length }),
+      ...attributesOf(operation, topic),
+      ...(count === 1 ? {} : { 'messaging.batch.message_count': count }),
     };
-    const name = topic === undefined ? 'send' : `send ${topic}`;
-    const span = this.#tracer.startSpan(name, { kind: this.#api.SpanKind.PRODUCER, attributes });
+    const name = topic === undefined ? operation : `${operation} ${topic}`;
+    // A producer span is the one whose context goes into the records.
+    const { CLIENT, PRODUCER } = this.#api.SpanKind;
+    const kind = isStep || operation === 'load' ? CLIENT : PRODUCER;
+    const span = this.#tracer.startSpan(name, { kind, attributes });
     return this.#within(span, this.#api.context.active(), work);
   }
 
@@ -61,18 +55,21 @@ class Spans implements Tracing {
 
   handler<R extends AnyRecord, C>(
     handle: (record: R, context: C) => unknown,
+    group: string,
   ): (record: R, context: C) => unknown {
     return (record, context) => {
       const parent = this.#contextOf(record);
-      return this.#within(this.#recordSpan(record, parent), parent, () => handle(record, context));
+      const span = this.#recordSpan(record, group, parent);
+      return this.#within(span, parent, () => handle(record, context));
     };
   }
 
-  puller<T extends AnyRecord | AnyBatch>(inner: Puller<T>): Puller<T> {
+  puller<T extends AnyRecord | AnyBatch>(inner: Puller<T>, group?: string): Puller<T> {
     let span: OpenTelemetry.Span | undefined;
     const hand = (item: T | undefined): T | undefined => {
       span?.end();
-      span = item && ('records' in item ? this.#batchSpan(item) : this.#recordSpan(item));
+      span =
+        item && ('records' in item ? this.#batchSpan(item, group) : this.#recordSpan(item, group));
       return item;
     };
     return {
@@ -88,19 +85,31 @@ class Spans implements Tracing {
     };
   }
 
-  #recordSpan(record: AnyRecord, parent = this.#contextOf(record)): OpenTelemetry.Span {
-    return this.#processSpan(record, { 'messaging.message.id': `${record.offset}` }, [], parent);
+  #recordSpan(
+    record: AnyRecord,
+    group: string | undefined,
+    parent = this.#contextOf(record),
+  ): OpenTelemetry.Span {
+    const attributes = {
+      'messaging.consumer.group.name': group,
+      'messaging.message.id': `${record.offset}`,
+      'messaging.message.conversation_id': headerText(record, 'correlation-id'),
+    };
+    return this.#processSpan(record, attributes, [], parent);
   }
 
   /** A span has one parent, so that of a batch links to the senders. */
-  #batchSpan(batch: AnyBatch): OpenTelemetry.Span {
+  #batchSpan(batch: AnyBatch, group: string | undefined): OpenTelemetry.Span {
     const { trace, context: contexts } = this.#api;
     const links = batch.records.slice(0, MAX_LINKS).flatMap((record) => {
       const context = trace.getSpanContext(this.#contextOf(record));
       return context === undefined ? [] : [{ context }];
     });
-    const count = { 'messaging.batch.message_count': batch.records.length };
-    return this.#processSpan(batch, count, links, contexts.active());
+    const attributes = {
+      'messaging.consumer.group.name': group,
+      'messaging.batch.message_count': batch.records.length,
+    };
+    return this.#processSpan(batch, attributes, links, contexts.active());
   }
 
   #processSpan(
@@ -132,8 +141,8 @@ class Spans implements Tracing {
     try {
       return await context.with(trace.setSpan(parent, span), work);
     } catch (error) {
-      const { code, name, message = '' } = Object(error) as Partial<NodeJS.ErrnoException>;
-      span.setAttribute('error.type', `${code ?? name ?? '_OTHER'}`);
+      const { message = '' } = Object(error) as Partial<Error>;
+      span.setAttribute('error.type', errorTypeOf(error));
       span.setStatus({ code: SpanStatusCode.ERROR, message });
       throw error;
     } finally {
@@ -141,13 +150,6 @@ class Spans implements Tracing {
     }
   }
 }
-
-const attributesOf = (operation: string, topic: string | undefined): OpenTelemetry.Attributes => ({
-  'messaging.system': 'varve',
-  'messaging.operation.name': operation,
-  'messaging.operation.type': operation,
-  'messaging.destination.name': topic,
-});
 
 const headerGetter: OpenTelemetry.TextMapGetter<readonly RecordHeader[]> = {
   keys: (headers) => headers.map(({ key }) => key),

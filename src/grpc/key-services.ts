@@ -65,7 +65,7 @@ export function appendService(
       const turn = turns.get(append);
       if (turn !== undefined) await turn.begin();
       // Hot path: a spread would copy the fields one by one.
-      const { versions, conflicts, duplicate, endOffset, timestampMs, erasedJobs } =
+      const { versions, conflicts, duplicate, endOffset, timestampMs, erasedJobs, principal } =
         await broker.appendToKeys(append, turn);
       const error = conflicts.length > 0 ? CONFLICT : undefined;
       turn?.end(error === undefined);
@@ -78,6 +78,7 @@ export function appendService(
         endOffset,
         timestampMs,
         erasedJobs,
+        principal,
       };
     },
     refused(append, { error, message }) {
@@ -91,7 +92,8 @@ export function appendService(
         endOffset: 0,
       };
     },
-    sizeOf: ({ versions, conflicts, erasedJobs }) =>
+    sizeOf: ({ versions, conflicts, erasedJobs, principal = '' }) =>
+      Buffer.byteLength(principal) +
       ITEM_BYTES * (1 + (erasedJobs?.queues.length ?? 0)) +
       bytesOfKeys(versions) +
       bytesOfKeys(conflicts),

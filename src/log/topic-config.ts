@@ -1,6 +1,7 @@
 import { type Setting, SettingError, type SettingGroup, setting } from '../config/setting.ts';
 import { retentionCovering } from '../model/deduplication.ts';
 import { COMPRESSION_ACTIVE } from '../model/topic-compression.ts';
+import { PRINCIPAL_SETTING } from '../model/topic-kinds.ts';
 import { type TopicTierConfig, topicTierSettings } from './tier-settings.ts';
 
 /**
@@ -53,6 +54,7 @@ export interface TopicLogConfig extends Partial<TopicTierConfig> {
   readonly hasDeadLetters?: boolean;
   readonly retentionIgnoredQueues?: readonly string[];
   readonly allowedWrites?: AllowedWrites;
+  readonly hasPrincipalHeader?: boolean;
   readonly copySource?: string;
   readonly copySourceEnd?: string;
   readonly copyCutover?: string;
@@ -92,6 +94,7 @@ type OwnSetting =
   | 'hasDeadLetters'
   | 'retentionIgnoredQueues'
   | 'allowedWrites'
+  | 'hasPrincipalHeader'
   | 'copySource'
   | 'copySourceEnd'
   | 'copyCutover'
@@ -305,6 +308,11 @@ const ownTopicSettings: SettingGroup<Required<Pick<TopicLogConfig, OwnSetting>>>
     default: 'all',
     values: ['all', 'appends', 'erasures', 'none'],
     doc: 'What an event store or a table takes. `appends` refuses plain producers, which check no version, and is set when a store or table is created. `none` closes an event store, and `erasures` closes it to all but erase markers.',
+  }),
+  hasPrincipalHeader: setting.boolean({
+    key: PRINCIPAL_SETTING,
+    default: false,
+    doc: 'An event store or a table gives each new record the header `varve-principal`, with the authenticated principal of its writer. It needs `metadata.version` 9.',
   }),
   copySource: setting.text({
     key: 'copy.source',

@@ -11,6 +11,9 @@ export type TopicKind = (typeof TOPIC_KINDS)[number];
 /** Kafka's setting for topics of dead letters. It outlives their queue, and a backup keeps it. */
 export const DEAD_LETTERS_SETTING = 'errors.deadletterqueue.group.enable';
 
+/** With it, an event store or a table records who has written each record. */
+export const PRINCIPAL_SETTING = 'principal.header';
+
 /**
  * A client repeats an append for less long than this, and the record with its id must still be
  * there.
@@ -58,6 +61,7 @@ export const keyedKind = (keyIndex: string | undefined): 'events' | 'table' | un
  */
 export const isSafeguard = (key: string, value: string): boolean =>
   ['deletion.protection', 'allowed.writes', DEAD_LETTERS_SETTING, 'access.mode'].includes(key) ||
+  key === PRINCIPAL_SETTING ||
   key.startsWith('cluster.repair') ||
   key.startsWith('copy.') ||
   (key === 'key.index' && keyedKind(value) !== undefined);

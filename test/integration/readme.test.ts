@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { connect } from '../../src/client/main.ts';
+import { connect, headerText } from '../../src/client/main.ts';
 import { until } from '../support/cluster-processes.ts';
 import { example, examplesOf, root, usersPages } from '../support/examples.ts';
 import {
@@ -253,6 +253,9 @@ test.concurrent('the programs of the page on event stores run in their order', a
   expect(await run(example('src/manual/guides/event-store.md', 'Append and read'))).toBe(
     "[ { key: 'ann', expected: 0, actual: 1 } ]\n0 { amount: 100 }\n1 { amount: -30 }\n",
   );
+  expect(await run(example('src/manual/guides/event-store.md', 'Who wrote this?'))).toMatch(
+    /^20\S+Z User:ANONYMOUS { amount: 100 } 100\n20\S+Z User:ANONYMOUS { amount: -30 } 70\n$/,
+  );
   expect(await run(example('src/manual/guides/schemas.md', 'Validate records with a schema'))).toBe(
     'SERIALIZATION_FAILED\n',
   );
@@ -404,6 +407,14 @@ test.concurrent('the examples of tests pass, and leave nothing that keeps the pr
   );
 });
 
+test.concurrent('an entity is tested as given, when, then', async () => {
+  const code = example(
+    'src/manual/guides/from-kurrentdb-marten-and-emmett.md',
+    'Test an entity: given, when, then',
+  );
+  expect(await run(code)).toMatch(/pass 2\n/);
+});
+
 test.concurrent('old events are read in the new shape', async () => {
   expect(
     await run(example('src/manual/guides/evolve-events.md', 'Change the shape of an event')),
@@ -434,6 +445,14 @@ test.concurrent('the saga is exact when it is killed before and after each step'
     'opened debited debited refunded',
     'opened credited',
     'refused',
+  ]);
+  const [, , debit, refund] = await Array.fromAsync(store.read('ann'));
+  const [refusal] = await Array.fromAsync(store.read('nobody'));
+  const idsOf = (event) => ['correlation-id', 'causation-id'].map((id) => headerText(event, id));
+  expect([debit, refusal, refund].map(idsOf)).toEqual([
+    ['t-2', undefined],
+    ['t-2', `accounts/${debit.partition}/${debit.offset}`],
+    ['t-2', `accounts/${refusal.partition}/${refusal.offset}`],
   ]);
 });
 

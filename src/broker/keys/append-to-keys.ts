@@ -2,10 +2,12 @@ import { Compression } from '../../codec/compression.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
 import { offsetOf, type Pointer } from '../../log/derived/keys/entries.ts';
 import type { Appended } from '../../log/write/log-appender.ts';
+import type { Caller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import { withAppendId } from '../../records/append-id.ts';
 import { BatchBuilder } from '../../records/batch-builder.ts';
+import { withPrincipal } from '../../records/principal-header.ts';
 import type { KeyAppend, KeyAppended, KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { RequestMemory } from '../../rpc/memory/request-memory.ts';
 import type { PartitionMeters } from '../monitoring/partition-meters.ts';
@@ -48,7 +50,7 @@ export type AppendResult = Omit<KeyAppended, 'correlationId' | 'error'>;
  * @throws ApiError
  */
 export async function appendToKeys(
-  deps: AppendDeps,
+  deps: AppendDeps & { readonly caller: Pick<Caller, 'principal'> },
   append: KeyAppend,
   guard?: AppendGuard,
   turn?: AppendTurn,
@@ -62,7 +64,9 @@ export async function appendToKeys(
   // A repeat may name its keys in another order, and the index has an id under the first key.
   const idKeys = id === undefined ? [] : distinctKeys(records);
   const nowMs = deps.clock.wallMs();
-  const batch = batchOf(records, id, nowMs);
+  const { hasPrincipalHeader } = keyed.partition.log.config;
+  const principal = hasPrincipalHeader ? deps.caller.principal : undefined;
+  const batch = batchOf(keyed.isLookup ? records : withWriter(records, principal), id, nowMs);
   const bytes = batch.length < CHARGED_FROM_BYTES ? 0 : 2 * batch.length;
   if (bytes > 0 && !deps.memory.tryTake(bytes)) throw new ApiError(Errors.BROKER_OVERLOADED);
   try {
@@ -115,7 +119,7 @@ export async function appendToKeys(
       turn?.end(true);
       await keyed.committed(lastOffset);
       const timestampMs = logAppendTimeMs < 0 ? nowMs : logAppendTimeMs;
-      return resultOf(keyed, placedAt(baseOffset, records), false, timestampMs);
+      return { ...resultOf(keyed, placedAt(baseOffset, records), false, timestampMs), principal };
     }
   } finally {
     deps.memory.give(bytes);
@@ -131,6 +135,11 @@ function checkAppend({ records, conditions, timeoutMs }: KeyAppend): void {
     throw invalid(
       `${wrong.version} is not a version; give one from 0, or none for a key without records`,
     );
+}
+
+function withWriter(records: readonly KeyRecord[], principal: string | undefined): KeyRecord[] {
+  const bytes = principal === undefined ? undefined : Buffer.from(principal);
+  return records.map((record) => ({ ...record, headers: withPrincipal(record.headers, bytes) }));
 }
 
 function batchOf(

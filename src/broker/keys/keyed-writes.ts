@@ -5,6 +5,7 @@ import type { Refusal } from '../../model/refusal.ts';
 import type { Verdict, WritePolicy } from '../produce/write-policy.ts';
 import { type Erasure, erasureOfBatches } from './erasure.ts';
 import { findMisplacedKey } from './misplaced-keys.ts';
+import { type Writer, withPrincipals } from './principals.ts';
 
 /** Decides about the erase markers in the batches for an event store, and hears how they end. */
 export interface EraseGuard {
@@ -28,14 +29,16 @@ export const NO_ERASING: EraseGuard = {
 
 /** The policy for plain producers of an event store or a table. */
 export const keyedWrites =
-  (partitionCount: number, guard: EraseGuard): WritePolicy =>
+  (partitionCount: number, guard: EraseGuard, writer: Writer): WritePolicy =>
   ({ topicPartition: place, log }, records, isTransactional) => {
     const refusal =
       findMisplacedKey(records, place.partition, partitionCount) ??
       (isTransactional ? noTransactions(place.topic) : null);
-    return refusal === null && hasEvents(log.config)
-      ? checkMarkers(place, log.config, records, guard)
-      : { refusal };
+    if (refusal !== null) return { refusal };
+    const rewrite = () => withPrincipals(log, records, writer);
+    return hasEvents(log.config)
+      ? { ...checkMarkers(place, log.config, records, guard), rewrite }
+      : { refusal, rewrite };
   };
 
 function checkMarkers(

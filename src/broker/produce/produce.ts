@@ -94,7 +94,7 @@ interface Pending {
   readonly index: number;
   /** Only with `pipelinesFirst`. */
   readonly batchId: BatchId | undefined;
-  /** Of the budget, for batches that have grown in their conversion. */
+  /** Of the budget, for batches that have grown in their conversion, or were rewritten. */
   takenBytes: number;
   /** The first batch's records as its conversion has decompressed them, so the log need not again. */
   content: Uint8Array | undefined;
@@ -181,9 +181,9 @@ export class Produce {
     const partition = this.#find(item, pending);
     if (partition === undefined) return;
     this.#convert(partition, item, pending, (records) =>
-      this.#check(partition, records, pending, () =>
-        this.#admit(partition, records, pending, (origin) =>
-          this.#append(partition, records, origin, pending),
+      this.#check(partition, records, pending, (checked) =>
+        this.#admit(partition, checked, pending, (origin) =>
+          this.#append(partition, checked, origin, pending),
         ),
       ),
     );
@@ -243,29 +243,52 @@ export class Produce {
   }
 
   /** Applies the `WritePolicy` of the topic's kind. */
-  #check(partition: Partition, records: Uint8Array, pending: Pending, next: () => void): void {
+  #check(
+    partition: Partition,
+    records: Uint8Array,
+    pending: Pending,
+    next: (records: Uint8Array) => void,
+  ): void {
     const { policyOf, options, response } = pending.request;
     const policy = policyOf(partition);
     if (policy === undefined) {
-      next();
+      next(records);
       return;
     }
     const first = firstOfProducer(records);
     const isTransactional = options.transaction && first?.isTransactional;
-    const { refusal, wait, onFinished } = policy(partition, records, isTransactional === true);
+    const verdict = policy(partition, records, isTransactional === true);
+    const { refusal, rewrite, wait, onFinished } = verdict;
     if (!options.isRehearsal) pending.onFinished = onFinished;
-    if (refusal !== null) this.#refuse(pending, refusal);
-    else if (options.isRehearsal) next();
     // The producer of a stored batch must not hear that it was refused.
-    else if (wait === undefined || (first !== undefined && partition.log.skips(first))) next();
+    const isSkipped = first !== undefined && partition.log.skips(first);
+    const checked = refusal ?? (isSkipped ? records : this.#rewritten(records, rewrite, pending));
+    if ('error' in checked) this.#refuse(pending, checked);
+    else if (wait === undefined || isSkipped || options.isRehearsal) next(checked);
     else {
-      const waited = wait(next).catch((error: unknown) =>
+      const waited = wait(() => next(checked)).catch((error: unknown) =>
         error instanceof ApiError
           ? this.#refuse(pending, { error: error.error, detail: error.message })
           : response.reject(error),
       );
       this.#deps.compression.hold(partition, waited);
     }
+  }
+
+  #rewritten(
+    records: Uint8Array,
+    rewrite: Verdict['rewrite'],
+    pending: Pending,
+  ): Uint8Array | Refusal {
+    const rewritten = rewrite?.() ?? records;
+    if (rewritten === records || 'error' in rewritten) return rewritten;
+    // The log would check and index the records from before.
+    pending.content = undefined;
+    // The request keeps its own bytes meanwhile.
+    if (!this.#deps.budget.tryTake(rewritten.length))
+      return { error: Errors.BROKER_OVERLOADED, detail: Errors.BROKER_OVERLOADED.message };
+    pending.takenBytes += rewritten.length;
+    return rewritten;
   }
 
   /** Lets transactional batches wait for their coordinator. */

@@ -11,6 +11,8 @@ export type WritePolicy = (
 export interface Verdict {
   /** Null if the batches may be appended. */
   readonly refusal: Refusal | null;
+  /** Makes the batches that are appended in their place. */
+  readonly rewrite?: () => Uint8Array | Refusal;
   /**
    * A further check, which takes time. It calls `append` at the moment when the batches may be
    * appended, or rejects with `ApiError`.

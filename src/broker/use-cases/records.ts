@@ -261,11 +261,17 @@ function produceAllowed(
   const ofRights = byTopic<ProduceItem>(
     ({ topic }) => ofId ?? refusalOf(context, [onTopic('Write', topic)]),
   );
+  const { access, caller } = context;
+  const policyOf = context.writePolicies(new Erasing(context), {
+    principal: caller.principal,
+    // With this right it could also import any events.
+    mayCopy: (topic) => access.has(caller, onTopic('AlterConfigs', topic)),
+  });
   return allowedItems(
     items,
     ofRights,
     ({ error, detail }) => failedProduce(error, detail),
-    (allowed) => context.produce.run(allowed, options, context.writePolicies(new Erasing(context))),
+    (allowed) => context.produce.run(allowed, options, policyOf),
   );
 }
 

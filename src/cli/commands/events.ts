@@ -1,5 +1,7 @@
 import { type Command, Option } from 'commander';
+import { headerText } from '../../client/consumer/record-headers.ts';
 import { recordFields } from '../../codec/record-text.ts';
+import { PRINCIPAL_HEADER } from '../../records/principal-header.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { anyNumber } from '../arguments/option-values.ts';
 import {
@@ -58,12 +60,14 @@ export function addEvents(program: Command, context: CommandContext): void {
     .option('--before <VERSION>', 'only earlier events', anyNumber)
     .option('--backwards', 'the newest event first')
     .option('--limit <N>', 'stop after so many', anyNumber)
+    .option('--long', 'add the time and the writer of each event (default on a terminal)')
     .addOption(
       new Option('--follow', 'go on with new events').conflicts(['before', 'backwards', 'limit']),
     );
   // A key without events prints nothing.
   addAdminOptions(read).action(async (topic, key, options) => {
     const { after, before, backwards, limit, follow, json } = options;
+    const { long = context.output.isTerminal } = options;
     const { signal } = context;
     const output = new ChunkedOutput(context.output);
     await withKeyedTopic({ kind: 'events', topic, key }, options, context, async (client) => {
@@ -80,6 +84,10 @@ export function addEvents(program: Command, context: CommandContext): void {
           output.add(JSON.stringify({ version, partition, ...fields }));
         } else {
           output.add(`${version}\t`);
+          if (long) {
+            const time = new Date(event.timestampMs).toISOString();
+            output.add(`${time}\t${headerText(event, PRINCIPAL_HEADER) ?? '-'}\t`);
+          }
           output.add(value ?? '');
         }
         output.add('\n');

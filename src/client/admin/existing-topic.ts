@@ -1,5 +1,6 @@
 import type { Warning } from '../../model/client-warnings.ts';
 import { DEDUPLICATION_WINDOW } from '../../model/deduplication.ts';
+import { PRINCIPAL_SETTING } from '../../model/topic-kinds.ts';
 import { byteUnits, parseQuantity, timeUnits } from '../../model/units.ts';
 import type { Admin } from '../api/admin.ts';
 import type { ConfigEntry } from '../api/admin-configs.ts';
@@ -25,7 +26,8 @@ const wordsOf = (text: string): string[] =>
 
 /** Whether the call applies a declared setting. */
 function keepsMore({ setting, declared, actual = '' }: TopicDifference): boolean {
-  if (setting === 'deletion.protection') return meaningOf(declared) === 'true';
+  if (['deletion.protection', PRINCIPAL_SETTING].includes(setting))
+    return meaningOf(declared) === 'true';
   if (setting === 'cleanup.policy')
     return meaningOf(declared) === 'compact' && meaningOf(actual) === 'compact,delete';
   if (!['retention.ms', 'retention.bytes', DEDUPLICATION_WINDOW].includes(setting)) return false;

@@ -4,9 +4,9 @@ import type { CallOptions, ForceOption, Outcome, ValidateOption } from './calls.
 export interface CreateTopicOptions extends CallOptions, ForceOption, ValidateOption {
   /**
    * True: a topic that exists is not an error. It gets a declared `retention.ms`,
-   * `retention.bytes`, `deduplication.window.ms` or `deletion.protection` that keeps more. It keeps
-   * everything else, and the result lists the `differences`. The call fails if a default goes on
-   * keeping less than it declares. False by default.
+   * `retention.bytes`, `deduplication.window.ms`, `deletion.protection` or `principal.header` that
+   * keeps more. It keeps everything else, and the result lists the `differences`. The call fails if a
+   * default goes on keeping less than it declares. False by default.
    */
   readonly ifNotExists?: boolean;
 }

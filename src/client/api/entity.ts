@@ -110,16 +110,21 @@ export interface CommandResult<State, EventInput, Event> extends Handled<State, 
   readonly stored: readonly Event[];
 }
 
+/** Options of `Entity.load`. */
+export interface LoadOptions extends CallOptions {
+  /** Saves the leader's check that it still leads; during a failover the state may then be older. */
+  readonly stale?: boolean;
+  /**
+   * Loads the state of the past: after the key's event with this version, or after its newest event
+   * of this time or earlier. It fails if the key never had that version, or was erased since.
+   */
+  readonly asOf?: { readonly version: Version } | { readonly timestampMs: number } | undefined;
+}
+
 /** The keys of an event store as states, and commands on them. */
 export interface Entity<State, KeyInput, EventInput, Event = EventInput> {
-  /**
-   * The state after every append that was acknowledged before the call. `stale` saves the leader's
-   * check that it still leads; during a failover the state may then be older.
-   */
-  load(
-    key: KeyInput,
-    options?: CallOptions & { readonly stale?: boolean },
-  ): Promise<EntityState<State>>;
+  /** The state after every append that was acknowledged before the call, or that of `asOf`. */
+  load(key: KeyInput, options?: LoadOptions): Promise<EntityState<State>>;
 
   /**
    * Loads the state, lets `decide` choose events, and appends them unless the key has changed. Then

@@ -6,7 +6,7 @@ import type * as api from '../api/consumer.ts';
 import type { ConsumerOptions, SeekTarget, StartPosition } from '../api/consumer.ts';
 import type { ConsumedBatch, ConsumerRecord } from '../api/records.ts';
 import type { OutputOf, Serialization } from '../api/serialization.ts';
-import type { ClientEnv } from '../client-env.ts';
+import type { AnyRecord, ClientEnv } from '../client-env.ts';
 import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { loopGuard } from '../loop-guard.ts';
@@ -20,7 +20,7 @@ import { DecodeRetries } from './decode-retries.ts';
 import { Fetcher, type FetcherDeps } from './fetcher.ts';
 import type { LookupPartition, LookupPosition } from './offset-lookup.ts';
 import { PartitionReader, ReaderTable, type ReadRange } from './partition-reader.ts';
-import { PullIterator } from './pull-iterator.ts';
+import { type Puller, PullIterator } from './pull-iterator.ts';
 import { RecordDecoder } from './record-decoder.ts';
 import { TombstoneCheck } from './tombstone-check.ts';
 
@@ -116,7 +116,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   ): AsyncIterator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, undefined> {
     this.#begin();
     const puller = new RecordPuller(this.#source(cutShort), this.#decoder);
-    return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.yielder);
+    return this.#iterator(puller);
   }
 
   batches(): AsyncIterable<ConsumedBatch<OutputOf<K>, OutputOf<V>>> {
@@ -124,7 +124,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       [Symbol.asyncIterator]: () => {
         this.#begin();
         const puller = new BatchPuller(this.#source(loopGuard()), this.#decoder);
-        return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.yielder);
+        return this.#iterator(puller);
       },
     };
   }
@@ -147,7 +147,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     // A projection commits only the records that it got, so its loop needs no guard.
     const source = this.#source(() => {});
     const puller = new AppendPuller(source, this.#decoder, hasAppends, before);
-    return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.yielder);
+    return this.#iterator(puller);
   }
 
   async seek(target: SeekTarget): Promise<void> {
@@ -227,6 +227,13 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       throw argumentError('the consumer is being read already; use one consumer for each loop');
     }
     this.#isIterating = true;
+  }
+
+  #iterator<T extends AnyRecord | ConsumedBatch<unknown, unknown>>(
+    puller: Puller<T>,
+  ): PullIterator<T> {
+    const { group, yielder } = this.#deps;
+    return new PullIterator(this.#env.tracing?.puller(puller, group) ?? puller, yielder);
   }
 
   #source(cutShort: () => void): BatchSource {

@@ -67,6 +67,19 @@ export class OffsetLookup {
     return (await this.#answers(queries, options, false)) as OffsetAnswer[];
   }
 
+  /** The records from each position on; undefined where the leader has not responded in time. */
+  async countFrom(
+    readers: readonly (LookupPartition & { readonly position: number })[],
+    options: OffsetLookupOptions,
+  ): Promise<(number | undefined)[]> {
+    const queries = readers.map((each) =>
+      queryOf(each, { latest: true, countFrom: each.position }),
+    );
+    return (await this.#answers(queries, options, true)).map(
+      (end, at) => end && (end.recordCount ?? Math.max(0, end.offset - queries[at]!.countFrom!)),
+    );
+  }
+
   /** Looks up offsets. Gives undefined for partitions whose leaders have not responded in time. */
   findSome(
     partitions: readonly LookupPartition[],

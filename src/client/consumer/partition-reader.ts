@@ -92,6 +92,11 @@ export class PartitionReader implements TopicPartition {
     return this.#position >= this.endOffset;
   }
 
+  /** The records before the position that the application has yet to begin. */
+  get waitingCount(): number {
+    return 0;
+  }
+
   /** The application will get no record before this offset, and has finished those that it got. */
   get finishedTo(): number {
     return this.isFinished ? Number.POSITIVE_INFINITY : this.#position;

@@ -189,8 +189,9 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     pullerOf: (source: BatchSource) => Puller<T>,
   ): AsyncIterator<T, undefined> {
     const loop = new GroupLoop(this.#driver, pullerOf);
+    const { group } = this.#driver.settings.session;
     return loop.marking(
-      new PullIterator(this.#env.tracing?.puller(loop) ?? loop, this.#deps.yielder),
+      new PullIterator(this.#env.tracing?.puller(loop, group) ?? loop, this.#deps.yielder),
     );
   }
 

@@ -98,7 +98,8 @@ export class GroupDriver {
       holdsCommits: () => isManual || held.all.some((each) => each.hasBegunRecords),
     };
     const checks = { checkGap: check, checkResponse, groupProgress };
-    this.fetcher = new Fetcher(fetching, env, { ...deps, isAssigned: true, ...checks }, held);
+    const member = { isAssigned: true, group: settings.session.group };
+    this.fetcher = new Fetcher(fetching, env, { ...deps, ...member, ...checks }, held);
     this.start = new GroupStart(this.settings, options.topics, deps);
     this.commits = new GroupCommits(
       () => held.all,

@@ -138,7 +138,7 @@ export class HeldPartition extends PartitionReader {
   }
 
   /** The records before the position that no handler has begun, or that wait for a retry. */
-  get waitingCount(): number {
+  override get waitingCount(): number {
     return this.#open.values().reduce<number>((count, id) => count + (id === null ? 1 : 0), 0);
   }
 

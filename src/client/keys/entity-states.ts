@@ -7,6 +7,7 @@ import type { Deadline } from '../deadline.ts';
 import { wholeNumber } from '../options.ts';
 import type { Key } from './key-codec.ts';
 import type { KeyedTopic, Query } from './keyed-topic.ts';
+import { requireUnerased } from './past-versions.ts';
 import { type Known, Reducer } from './reducer.ts';
 import { Snapshots } from './snapshots.ts';
 
@@ -103,6 +104,31 @@ export class EntityStates<State, Event> {
         known = await (waitsForSchema ? orAbort(next, waitsForSchema.signal) : deadline.race(next));
       }
       if (!more) return { known, version: known.version, partition, appendVersion };
+    }
+  }
+
+  /** The state at a version that the key has had. It goes neither into the cache nor a snapshot. */
+  async loadAt(
+    key: Key,
+    version: Version,
+    { stale, waitsForSchema }: Required<Pick<LoadQuery, 'stale' | 'waitsForSchema'>>,
+    deadline: Deadline,
+  ): Promise<Known<State>> {
+    if (version === 'none') return this.reducer.initial(version);
+    // A cached state that is not copied moves on, also while the caller holds it.
+    let known = this.reducer.copies ? this.#cache.get(key.name) : undefined;
+    if (known === undefined || offsetOf(known) > version) known = await this.#start(key, deadline);
+    if (offsetOf(known) > version) known = this.reducer.initial('none');
+    for (;;) {
+      const after = known.version === 'none' ? undefined : known.version;
+      const page = await this.#topic.read(key, { after, before: version + 1, stale }, deadline);
+      requireUnerased(this.#topic, key, version, page);
+      const { erasedVersion = -1, records, partition } = page;
+      if (erasedVersion > offsetOf(known)) known = this.reducer.initial(erasedVersion);
+      const decoded = this.#topic.codec.valuesOf(records, partition);
+      const events = (await orAbort(decoded, waitsForSchema.signal)) as Event[];
+      known = this.reducer.fold(key, known, { records, events, partition });
+      if (!page.more) return known;
     }
   }
 

@@ -1,17 +1,19 @@
 import { type Backoff, backoffMs } from '../../env/backoff.ts';
-import type { CallOptions } from '../api/calls.ts';
 import type * as api from '../api/entity.ts';
 import type { CommandResult, Decide, EntityState } from '../api/entity.ts';
 import type { EventOptions } from '../api/keys.ts';
+import type { Call } from '../client-env.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
+import { observed } from '../opentelemetry.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import { serializationError } from '../serializer.ts';
 import { Append, checkedId, eventNames, outcomeUnknown, serialized } from './append.ts';
 import { EntityStates, type Loaded } from './entity-states.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
+import { checkedAsOf, pastVersion } from './past-versions.ts';
 import type { Known } from './reducer.ts';
 
 const AFTER_CONFLICT: Backoff = { firstMs: 2, maxMs: 100 };
@@ -42,15 +44,20 @@ export class Entity<State, KeyInput, EventInput, Event>
     this.#maxAttempts = wholeNumber('maxAttempts', options.maxAttempts ?? 100, { min: 1 });
   }
 
-  async load(
-    key: KeyInput,
-    options: CallOptions & { readonly stale?: boolean } = {},
-  ): Promise<EntityState<State>> {
-    onlyKnown('`load`', options, { stale: true, signal: true, timeoutMs: true });
+  async load(key: KeyInput, options: api.LoadOptions = {}): Promise<EntityState<State>> {
+    onlyKnown('`load`', options, { asOf: true, stale: true, signal: true, timeoutMs: true });
     const { client, codec, name } = this.#topic;
-    const query = { stale: options.stale ?? false, appendId: '', waitsForSchema: options };
-    const { known } = await client.run('read', `a load from ${name}`, options, (deadline) =>
-      this.#states.load(codec.key(key), query, deadline),
+    const { stale = false } = options;
+    const asOf = options.asOf === undefined ? undefined : checkedAsOf(options.asOf);
+    const query = { stale, appendId: '', waitsForSchema: options };
+    const encoded = codec.key(key);
+    const load = async (deadline: Deadline): Promise<Known<State>> => {
+      if (asOf === undefined) return (await this.#states.load(encoded, query, deadline)).known;
+      const version = await pastVersion(this.#topic, encoded, { asOf, stale }, deadline);
+      return await this.#states.loadAt(encoded, version, query, deadline);
+    };
+    const known = await this.#observed({ operation: 'load' }, () =>
+      client.run('read', `a load from ${name}`, options, load),
     );
     return { state: this.#states.reducer.handOut(known), version: known.version };
   }
@@ -66,13 +73,18 @@ export class Entity<State, KeyInput, EventInput, Event>
     checkedId(options.id);
     const { client, codec, name } = this.#topic;
     const encoded = codec.key(key);
-    return await client.task(() =>
+    const handle = () =>
       client.run('write', `a command on ${name}`, options, (deadline) =>
         client.commandMutex.run([encoded.name], deadline, () =>
           this.#handle(encoded, decide, options, deadline),
         ),
-      ),
-    );
+      );
+    return await client.task(() => this.#observed({ operation: 'handle' }, handle));
+  }
+
+  #observed<T>(call: Omit<Call, 'topic'>, work: () => Promise<T>): Promise<T> {
+    const { client, name: topic } = this.#topic;
+    return observed(client.deps.env, { ...call, topic }, work);
   }
 
   async #handle(
@@ -85,7 +97,9 @@ export class Entity<State, KeyInput, EventInput, Event>
     const appendId = options.id ?? '';
     const confirmed = { stale: false, appendId };
     // The first load may be stale, because the append checks its version.
-    let loaded = await states.load(key, { stale: true, appendId }, deadline);
+    let loaded = await this.#observed({ operation: 'load' }, () =>
+      states.load(key, { stale: true, appendId }, deadline),
+    );
     let isConfirmed = false;
     for (let conflicts = 0; loaded.appendVersion === undefined; isConfirmed = true) {
       const decision = await deadline.race(this.#decide(decide, loaded.known));
@@ -160,7 +174,8 @@ export class Entity<State, KeyInput, EventInput, Event>
     let tried = reducer.copies
       ? reducer.try(key, known, await deadline.race(this.#asRead(values)), estimate)
       : undefined;
-    const outcome = await append.send(deadline).catch((error: unknown) => {
+    const sent = this.#observed({ operation: 'append', isStep: true }, () => append.send(deadline));
+    const outcome = await sent.catch((error: unknown) => {
       if (error instanceof VarveError && error.code === 'VERSION_CONFLICT') return error;
       throw error;
     });
@@ -177,7 +192,8 @@ export class Entity<State, KeyInput, EventInput, Event>
           : this.#resultOf(now, decided);
       }
       if (tried === undefined) {
-        const records = append.storedAt(version - events.length + 1, outcome.timestampMs!);
+        const { timestampMs, principal } = outcome;
+        const records = append.storedAt(version - events.length + 1, timestampMs!, principal);
         tried = await deadline.race(this.#states.after(key, known, records, partition));
       } else tried.version = version;
       return this.#resultOf({ known: this.#states.keep(key, tried, true), partition }, decided);

@@ -9,6 +9,7 @@ import { closedError, type VarveError } from '../errors.ts';
 import { every } from '../every.ts';
 import { andThen } from '../is-promise.ts';
 import { KeyRouter } from '../keys/key-router.ts';
+import { observed, sendOf } from '../opentelemetry.ts';
 import { topicName } from '../options.ts';
 import type { ClientLogger } from '../warnings.ts';
 import { Admission, WHOLE_BATCH } from './admission.ts';
@@ -107,10 +108,10 @@ export class Outbox {
   }
 
   send(record: AnyOutgoing, signal: AbortSignal | undefined): Promise<RecordMetadata> {
-    const { tracing } = this.#parts.env;
-    if (tracing === undefined) return this.#send(record, signal);
+    const { env } = this.#parts;
+    if (env.tracing === undefined && env.metrics === undefined) return this.#send(record, signal);
     // With `bind`, since a closure would make every call allocate its variables.
-    return tracing.send([record], this.#send.bind(this, record, signal));
+    return observed(env, sendOf([record]), this.#send.bind(this, record, signal));
   }
 
   sendBatch(
@@ -125,7 +126,8 @@ export class Outbox {
       for (const record of records) receipts.add(this.#admit(record, signal));
       return receipts.all();
     };
-    return this.#parts.env.tracing?.send(records, send) ?? send();
+    const { env } = this.#parts;
+    return (env.tracing ?? env.metrics) ? observed(env, sendOf(records), send) : send();
   }
 
   /** Throws the errors that are known at once. */

@@ -11,9 +11,10 @@ import type {
 } from '../api/producer.ts';
 import type { ProducerRecord, RecordMetadata } from '../api/records.ts';
 import type { InputOf, Serialization } from '../api/serialization.ts';
-import type { ClientEnv, Tracing } from '../client-env.ts';
+import type { ClientEnv } from '../client-env.ts';
 import { Closing } from '../closing.ts';
 import { argumentError, closedError } from '../errors.ts';
+import { observed, sendOf } from '../opentelemetry.ts';
 import { closeWith, signalOf, topicName } from '../options.ts';
 import { Outbox, type ProducerDeps } from './outbox.ts';
 import { producerSettings } from './producer-options.ts';
@@ -23,7 +24,7 @@ import { cancellationOf, entryOf } from './scheduled-record.ts';
 export class Producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
   implements api.Producer<K, V>
 {
-  readonly #tracing: Tracing | undefined;
+  readonly #env: ClientEnv;
   readonly #clock: Clock;
   readonly #outbox: Outbox;
   readonly #onClosed: () => void;
@@ -31,7 +32,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
 
   constructor(options: ProducerOptions<K, V>, env: ClientEnv, deps: ProducerDeps) {
     const settings = producerSettings(options, deps.limits);
-    this.#tracing = env.tracing;
+    this.#env = env;
     this.#clock = env.clock;
     this.#outbox = new Outbox(options, settings, env, deps);
     this.#onClosed = deps.onClosed;
@@ -72,7 +73,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
           (plain) => this.#outbox.encoder.recordOf(topic, plain),
         ),
       );
-    return this.#tracing?.send([record], schedule) ?? schedule();
+    return observed(this.#env, sendOf([record]), schedule);
   }
 
   async cancel(scheduled: Scheduled, options?: SendOptions): Promise<void> {

@@ -90,7 +90,7 @@ export class Queue<
         void this.#tell(error, delivery, job as Job<unknown, unknown>, onError),
     });
     const plain = given as Handler<Job<unknown, unknown>>;
-    const handler = (this.#deps.env.tracing?.handler(plain) ?? plain) as typeof plain;
+    const handler = (this.#deps.env.tracing?.handler(plain, this.#name) ?? plain) as typeof plain;
     for (let delivery = await worker.next(); delivery; delivery = await worker.next())
       void this.#work(worker, delivery, handler, onError);
     await left(worker);

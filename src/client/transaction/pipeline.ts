@@ -16,6 +16,7 @@ import type { Job } from '../group/run/partition-jobs.ts';
 import { RecordRunner } from '../group/run/record-runner.ts';
 import { type RunSettings, runSettings } from '../group/run/run-options.ts';
 import { isPromise } from '../is-promise.ts';
+import { sendOf } from '../opentelemetry.ts';
 import { closeWith, isHandler } from '../options.ts';
 import type { EncodedRecord, Outbox } from '../producer/outbox.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
@@ -302,7 +303,7 @@ class Output implements PipelineOutput<unknown, unknown> {
       }
     };
     // The span reports the error, and the handler gets it at once.
-    tracing.send([record], add).catch(() => {});
+    tracing.call(sendOf([record]), add).catch(() => {});
     if (failure !== undefined) throw failure.error;
   };
 

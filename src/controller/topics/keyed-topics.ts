@@ -5,10 +5,10 @@ import {
   topicByName,
 } from '../../metadata/image.ts';
 import { unconfirmed } from '../../model/confirmation.ts';
-import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
+import { KEPT_JOBS_LEVEL, METADATA_VERSION, PRINCIPALS_LEVEL } from '../../model/features.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
-import { keyedKind, kindDefaults } from '../../model/topic-kinds.ts';
+import { keyedKind, kindDefaults, PRINCIPAL_SETTING } from '../../model/topic-kinds.ts';
 import type { WantedConfigs } from '../settings/config-changes.ts';
 
 const KEY_INDEX = 'key.index';
@@ -57,6 +57,13 @@ export function checkNoHistory(image: MetadataImage, name: string): Refusal | nu
   );
 }
 
+/** A leader of an older release would store the records without a principal, or with a forged one. */
+export function checkPrincipalLevel(image: MetadataImage, wanted: WantedConfigs): Refusal | null {
+  if (!wanted.get(PRINCIPAL_SETTING) || metadataLevel(image) >= PRINCIPALS_LEVEL) return null;
+  const detail = `${PRINCIPAL_SETTING} needs ${METADATA_VERSION} ${PRINCIPALS_LEVEL}; update all nodes, and run "varve cluster upgrade"`;
+  return refuse('INVALID_CONFIG', detail);
+}
+
 /** Why a topic with these settings must not get the wanted ones; null if it may. */
 export function checkKeyedConfigs(configs: Configs, wanted: WantedConfigs): Refusal | null {
   const kind = configs.get(KEY_INDEX) ?? 'none';
@@ -85,6 +92,8 @@ function checkWriters(configs: Configs, wanted: WantedConfigs): Refusal | null {
     const detail = `allowed.writes=${allowed} needs ${kinds}; to keep writers out of another topic, take their right to Write`;
     return refuse('INVALID_CONFIG', detail);
   }
+  if (wanted.get(PRINCIPAL_SETTING) === 'true' && !hasVersions(configs))
+    return refuse('INVALID_CONFIG', `${PRINCIPAL_SETTING} needs an event store or a table`);
   const source = wanted.get('copy.source');
   if (!isStore && (source || wanted.get('copy.incomplete') === 'true'))
     return refuse('INVALID_CONFIG', 'only an event store has copy.source and copy.incomplete');

@@ -2,6 +2,7 @@ import { type ConfigEntry, configTypes } from '../../broker/configs/config-entry
 import type { GroupConfigSource } from '../../broker/groups/describe-group-configs.ts';
 import { Errors } from '../../model/errors.ts';
 import type { Refusal } from '../../model/refusal.ts';
+import { PRINCIPAL_SETTING } from '../../model/topic-kinds.ts';
 import { type Api, api } from '../api.ts';
 import { configSourceOf, GROUP, refusedResource, spelled, TOPIC } from '../config-resources.ts';
 import { array, arrayOf, bool, int8, int16, int32, type MessageOf, string } from '../fields.ts';
@@ -122,11 +123,11 @@ const ofAllBrokers = (entry: Entry): Entry[] =>
     .map((synonym) => ({ ...entry, ...synonym, synonyms: [synonym] }));
 
 /**
- * MirrorMaker copies no read-only setting. With one of these its target would refuse its writes, or
- * pass for the copy of another store.
+ * MirrorMaker copies no read-only setting. With one of these its target would refuse its writes,
+ * name the mirror as their writer, or pass for the copy of another store.
  */
 const isAboutWriters = (key: string): boolean =>
-  key === 'allowed.writes' || key.startsWith('copy.');
+  key === 'allowed.writes' || key === PRINCIPAL_SETTING || key.startsWith('copy.');
 
 const configOf = (entry: Entry, { includeSynonyms, includeDocumentation }: Request): Config => ({
   name: entry.name,

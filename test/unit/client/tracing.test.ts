@@ -5,7 +5,9 @@ import {
   SimpleSpanProcessor,
 } from '@opentelemetry/sdk-trace-node';
 import { expect, onTestFinished, test } from 'vitest';
+import { causedBy } from '../../../src/client/main.ts';
 import { startBroker } from '../../../src/testing/main.ts';
+import { MemoryDatabase } from '../../support/memory-database.ts';
 
 const all = { topics: ['t'], from: 'earliest', until: 'end' } as const;
 
@@ -82,6 +84,60 @@ test('a record keeps a trace header of its own, and one that cannot be sent fail
   expect(headers.map(({ value }) => `${Buffer.from(value)}`)).toEqual(['own']);
   await expect(producer.send({ topic: 't', value: 7 })).rejects.toThrow('of type number');
   expect(spans('send t')[1].attributes['error.type']).toBe('SERIALIZATION_FAILED');
+});
+
+test('a command has its load and each attempt as children, and leads into a job', async () => {
+  const { client, spans, tracer } = await setUp();
+  await client.admin().createEventStore('e');
+  await client.admin().createQueue('q', { topics: ['e'] });
+  const store = client.eventStore('e');
+  const entity = store.entity({ initial: 0, apply: (count) => count + 1 });
+  const decide = async (count) => {
+    if (count === 0) await store.append('k', ['rival'], { expected: 'none' });
+    return ['own'];
+  };
+  await entity.handle('k', decide, { headers: { 'correlation-id': 'c-1' } });
+  await tracer.startActiveSpan('request', (span) => entity.load('k').then(() => span.end()));
+  const [handle] = spans('handle e').map(idOf);
+  expect(spans('load e').map(parentOf)).toEqual([handle, idOf(spans('request')[0])]);
+  expect(
+    spans('append e').map((span) => [parentOf(span), span.kind, span.attributes['error.type']]),
+  ).toEqual([
+    [handle, SpanKind.PRODUCER, undefined],
+    [handle, SpanKind.CLIENT, 'VERSION_CONFLICT'],
+    [handle, SpanKind.CLIENT, undefined],
+  ]);
+  const queue = client.queue('q');
+  const causes = [];
+  await queue.run({ concurrency: 1 }, (job) => causes.push(causedBy(job)) === 2 && queue.stop());
+  expect(causes).toEqual([
+    { 'correlation-id': 'e/0/0', 'causation-id': 'e/0/0' },
+    { 'correlation-id': 'c-1', 'causation-id': 'e/0/1' },
+  ]);
+  expect(spans('process e').map(parentOf)).toEqual([idOf(spans('append e')[0]), handle]);
+  expect(spans('process e')[1].attributes).toMatchObject({
+    'messaging.system.name': 'varve',
+    'messaging.consumer.group.name': 'q',
+    'messaging.message.conversation_id': 'c-1',
+  });
+});
+
+test('a process span names its group, if it has one', async () => {
+  const { client, producer, spans } = await setUp();
+  await producer.send({ topic: 't', value: 'x' });
+  const member = (group) => client.consumer({ group, topics: ['t'] });
+  await Array.fromAsync(client.consumer(all));
+  for await (const _ of member('loop')) break;
+  for await (const _ of member('batches').batches()) break;
+  const worker = member('run');
+  await worker.run(() => worker.stop());
+  const { store } = new MemoryDatabase();
+  const rows = client.databaseProjection('t', { name: 'rows', store, write() {}, clear() {} });
+  await rows.caughtUp;
+  await rows.close();
+  expect(
+    spans('process t').map(({ attributes }) => attributes['messaging.consumer.group.name']),
+  ).toEqual([undefined, 'loop', 'batches', 'run', 'rows.projection']);
 });
 
 test('with tracing: false there are no spans and no headers', async () => {

@@ -63,7 +63,8 @@ export class RecordRunner implements View {
       unblock: (held) => driver.fetcher.unblock(held),
       onFailed,
     });
-    this.#handlers = new HandlerPool(settings, env.tracing?.handler(handler) ?? handler, {
+    const traced = env.tracing?.handler(handler, session.group) ?? handler;
+    this.#handlers = new HandlerPool(settings, traced, {
       env,
       logger,
       group: session.group,

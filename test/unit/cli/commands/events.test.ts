@@ -57,6 +57,21 @@ test('a conflict is a refusal that names the actual version, and stores nothing'
   expect((await read('c')).stdout).toBe('0\ta\n1\tb\n2\tc\n');
 });
 
+test('a terminal and --long show the time and the writer of each event', async () => {
+  await run(['events', 'create', 'signed']);
+  await run(['events', 'append', 'signed', 'k', 'old', '--expected', 'any']);
+  await run(['topic', 'alter', 'signed', '--config', 'principal.header=true']);
+  await run(['events', 'append', 'signed', 'k', 'new', '--expected', 'any']);
+  const args = ['events', 'read', 'signed', 'k'];
+  const [first, second] = (await run([...args, '--json'])).stdout
+    .match(/.+/g)
+    .map((line) => new Date(JSON.parse(line).timestamp).toISOString());
+  const long = `0\t${first}\t-\told\n1\t${second}\tUser:ANONYMOUS\tnew\n`;
+  expect((await run([...args, '--long'])).stdout).toBe(long);
+  const stdout = Object.assign(new Captured(), { isTTY: true });
+  expect((await run(args, { stdout })).stdout).toBe(long);
+});
+
 test('text stays as it was typed, and other bytes are printed as base64', async () => {
   const texts = ['007', '1.50', 'null', '{"n":12345678901234567890}', 'grüß', '-1'];
   await append('007', `--expected none -- ${texts.join(' ')}`);

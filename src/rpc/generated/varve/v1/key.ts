@@ -59,6 +59,7 @@ export interface KeyAppended {
   readonly endOffset: number;
   readonly timestampMs?: number | undefined;
   readonly erasedJobs?: ErasedJobs | undefined;
+  readonly principal?: string | undefined;
 }
 
 export interface ErasedJobs {

@@ -42,6 +42,7 @@ test('a topic takes all settings of Kafka, and has the same defaults but one', a
     'copy.cutover': '',
     'copy.incomplete': 'false',
     'deduplication.window.ms': '0',
+    'principal.header': 'false',
     'witness.wait.ms': '-1',
   };
   expect((await described(KAFKA)).values).toEqual(all);

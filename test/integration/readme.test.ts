@@ -170,7 +170,9 @@ test('the commands for events and tables do what their comments say', async () =
     spawn('bash', ['--norc', '-c', script], { env, stdio: ['ignore', 'pipe', 'pipe'] }),
   );
   expect(stderr).toMatch(/^varve: key "ann" of ledgers has version 1, .*\n$/);
-  expect(stdout).toContain('\n0\n1\nrefused with 4\n0\tdeposited 100\n1\twithdrew 80\n2\n');
+  expect(stdout).toMatch(
+    /\n0\n1\nrefused with 4\n0\t\S+Z\t-\tdeposited 100\n1\t\S+Z\t-\twithdrew 80\n2\n/,
+  );
   expect(stdout).toContain('\n0\n{"key":"tea","version":0,"value":"4.50"}\nnone\n');
   expect(code).toBe(0);
 });

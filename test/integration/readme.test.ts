@@ -71,7 +71,7 @@ async function run(code: string, lines?: number, warning?: string): Promise<stri
 }
 
 test('all TypeScript compiles with `strict`', async () => {
-  writeFileSync(`${folder.path}/orders.ts`, example('src/manual/start/tutorial.md', 'Take orders'));
+  writeFileSync(`${folder.path}/cards.ts`, example('src/manual/start/tutorial.md', 'Store events'));
   const examples = usersPages().flatMap((page) => examplesOf(page));
   // The conformance suites `postgres` and `schema-registry` have these packages, and compile the
   // blocks that use them.

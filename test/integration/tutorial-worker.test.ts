@@ -15,7 +15,7 @@ test("the tutorial's worker finishes its job at each save under node --watch, an
     console.log('began', job.offset, job.attempt);
     await stopped.promise;
     await new Promise((resolve) => setTimeout(resolve, 300));`;
-  const code = example('src/manual/start/tutorial.md', 'Work in the background')
+  const code = example('src/manual/start/jobs.md', 'Work in the background')
     .replace('varve/client', import.meta.resolve('../../src/client/main.ts'))
     .replace('127.0.0.1:9095', broker.address)
     .replace('const prices', 'const stopped = Promise.withResolvers();\n$&')
@@ -24,9 +24,9 @@ test("the tutorial's worker finishes its job at each save under node --watch, an
   const save = () => writeFileSync(join(folder.path, 'receipts.mts'), code);
   save();
   await using worker = new Terminal(`exec "${process.execPath}" --watch receipts.mts`, folder.path);
-  const producer = client.producer({ value: 'json' });
+  const producer = client.producer({ key: 'string', value: 'string' });
   for (const n of [0, 1, 2, 3]) {
-    await producer.send({ topic: 'orders', value: { customer: `c${n}`, item: 'tea' } });
+    await producer.send({ topic: 'orders', key: `c${n}`, value: 'tea' });
     await worker.shows(new RegExp(`began ${n} 1`));
     if (n < 3) save();
     else await worker.interrupt();

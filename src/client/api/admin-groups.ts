@@ -139,7 +139,8 @@ export interface GroupMethods {
 
   /**
    * Sets the offsets of a consumer group without members. Creates the group if it does not exist.
-   * Fails with NON_EMPTY_GROUP while it has members.
+   * Fails with NON_EMPTY_GROUP while it has members. The group of a database projection is refused:
+   * use `Client.rewindProjection`.
    *
    * @param options with `validateOnly` nothing is changed
    */

@@ -239,3 +239,13 @@ test('a plan refuses compacted records of a table, and dropped erase markers of 
   expect(() => offsetsAfter([3, 10], { first, isStore: true })).toThrow('are compacted');
   expect(offsetsAfter([4, 0], { first, isStore: true })).toEqual([4, 0]);
 });
+
+test("a reset of a projection's group is refused, but not of its namesake", async () => {
+  const { active, standby, admin, run, failure } = await afterIncident();
+  const reset = (group) => admin.resetGroupOffsets(group, [{ topic: 'p', to: 'earliest' }]);
+  for (const { projection } of [standby, active]) {
+    await run(projection.close());
+    expect((await failure(reset('ledger.projection'))).message).toContain('rewindProjection');
+  }
+  for (const _ of [1, 2]) await run(reset('other.projection'));
+});

@@ -232,6 +232,7 @@ export type {
   PostgresPool,
   Projection,
   ProjectionOptions,
+  ProjectionPosition,
   ProjectionStateOptions,
   RewindOptions,
   RewoundPartition,

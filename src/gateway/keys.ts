@@ -164,10 +164,12 @@ function seenOf(
   if (
     partition !== undefined ||
     fromTimestampMs !== undefined ||
+    request.untilTimestampMs !== undefined ||
+    request.untilCursor !== '' ||
     (isTable && fromOffset !== undefined)
   )
     throw invalid(
-      'a read of a key takes neither partition nor from_timestamp_ms, and from_offset only in an event store',
+      'a read of a key takes neither partition nor from_timestamp_ms nor an until_ field, and from_offset only in an event store',
     );
   if (request.cursor === '')
     return request.fromLatest ? undefined : notNegative('from_offset', fromOffset ?? 0) - 1;

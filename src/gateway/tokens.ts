@@ -1,3 +1,4 @@
+import type { TimeRange } from '../client/consumer/partition-reader.ts';
 import { crc32c } from '../codec/crc32c.ts';
 import { ByteReader, CorruptError } from '../codec/reader.ts';
 import { ByteWriter } from '../codec/writer.ts';
@@ -109,24 +110,44 @@ export const topicCursor: Token<ReadField> = new Token<ReadField>(2, READ_REFUSA
 /** After the offsets comes a number for each: 0, or 1 more than `seenTo` is ahead of it. */
 const watchedCursor = new Token<ReadField>(5, READ_REFUSAL, READ_RANGES);
 
+/** Like `watchedCursor`, with the times of its records. `MAX_CURSOR_MS` is no limit. */
+const timedCursor = new Token<ReadField | keyof TimeRange>(6, READ_REFUSAL, {
+  ...READ_RANGES,
+  fromMs: [-1, ANY[1]],
+  untilMs: ANY,
+});
+
+/** The latest time that a cursor can hold. */
+export const MAX_CURSOR_MS: number = 2 ** 51;
+
 export interface TopicCursor extends Record<ReadField, number> {
   readonly offsets: readonly number[];
   /** See `read-tombstones.ts`. Missing below `WATCHED_CURSORS_LEVEL`. */
   readonly seenTo?: readonly (number | undefined)[] | undefined;
+  /** Only with `seenTo`. */
+  readonly times?: TimeRange | undefined;
 }
 
-export function writeTopicCursor({ offsets, seenTo, ...fields }: TopicCursor): string {
+export function writeTopicCursor({ offsets, seenTo, times, ...fields }: TopicCursor): string {
   if (seenTo === undefined) return topicCursor.write(fields, offsets);
   const ahead = offsets.map((offset, at) =>
     seenTo[at] === undefined ? 0 : 1 + Math.max(0, seenTo[at] - offset),
   );
-  return watchedCursor.write(fields, [...offsets, ...ahead]);
+  const numbers = [...offsets, ...ahead];
+  return times
+    ? timedCursor.write({ ...fields, ...times }, numbers)
+    : watchedCursor.write(fields, numbers);
 }
 
 /** @throws ApiError */
 export function readTopicCursor(text: string): TopicCursor {
-  if (!watchedCursor.isKindOf(text)) return topicCursor.read(text);
-  const { offsets, ...fields } = watchedCursor.read(text);
+  if (watchedCursor.isKindOf(text)) return withSeenTo(watchedCursor.read(text));
+  if (!timedCursor.isKindOf(text)) return topicCursor.read(text);
+  const { fromMs, untilMs, ...others } = timedCursor.read(text);
+  return { ...withSeenTo(others), times: { fromMs, untilMs } };
+}
+
+function withSeenTo({ offsets, ...fields }: ReturnType<typeof watchedCursor.read>): TopicCursor {
   if (offsets.length % 2 !== 0) throw invalid(READ_REFUSAL);
   const seenTo = offsets
     .splice(offsets.length / 2)

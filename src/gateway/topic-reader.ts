@@ -1,7 +1,11 @@
 import type { TopicMetadata } from '../client/cluster/cluster-metadata.ts';
 import { consumerSettings } from '../client/consumer/consumer-options.ts';
 import { Fetcher } from '../client/consumer/fetcher.ts';
-import { PartitionReader, ReaderTable } from '../client/consumer/partition-reader.ts';
+import {
+  PartitionReader,
+  ReaderTable,
+  type TimeRange,
+} from '../client/consumer/partition-reader.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import type { Record } from '../rpc/generated/varve/records/v1/records.ts';
@@ -23,6 +27,9 @@ export interface ReadStart {
   /** The partition of the first offset. */
   readonly first: number;
   readonly offsets: readonly number[];
+  /** Where the partitions end, if the caller has said so. */
+  readonly ends: readonly number[] | undefined;
+  readonly times: TimeRange | undefined;
   readonly skipDeleted: boolean;
 }
 
@@ -59,7 +66,7 @@ export class TopicReader implements Session {
 
   constructor(
     { node, caller, client }: Call,
-    { topic, first, offsets, skipDeleted }: ReadStart,
+    { topic, first, offsets, ends, times, skipDeleted }: ReadStart,
     limit: number,
     { onResize, onEnd }: { readonly onResize: () => void; readonly onEnd: () => void },
   ) {
@@ -70,9 +77,10 @@ export class TopicReader implements Session {
       (position, at) =>
         new PartitionReader({ topic: topic.name, partition: first + at }, topic.topicId, {
           position,
-          endOffset: Number.POSITIVE_INFINITY,
+          endOffset: ends?.[at] ?? Number.POSITIVE_INFINITY,
         }),
     );
+    for (const reader of this.#partitions) reader.times = times;
     const table = new ReaderTable();
     // A caller that gets a new reader each time must not always be served the same partition first.
     const rotation = env.random.uint32();
@@ -109,10 +117,11 @@ export class TopicReader implements Session {
     });
     // Nor must the nearest leader always answer first.
     const leaderOf = ({ partition }: PartitionReader) => topic.partitions[partition]!.leaderId;
-    const firstId = table.all.map(leaderOf).find((leaderId) => leaderId >= 0);
+    const open = table.all.filter(({ isFinished }) => !isFinished);
+    const firstId = open.map(leaderOf).find((leaderId) => leaderId >= 0);
     if (firstId !== undefined) {
-      this.#records.queue.suspend(table.all.filter((each) => leaderOf(each) !== firstId));
-      this.#records.queue.waitFor(table.all.filter((each) => leaderOf(each) === firstId));
+      this.#records.queue.suspend(open.filter((each) => leaderOf(each) !== firstId));
+      this.#records.queue.waitFor(open.filter((each) => leaderOf(each) === firstId));
     }
     this.#polls = new LongPolls(env.timers, () => this.#records.changed());
     this.#cleanups = [
@@ -134,7 +143,9 @@ export class TopicReader implements Session {
 
   /** Returns no records only if the leaders have confirmed that there are none. */
   async read(call: ReadCall, limit: number, waitMs: number): Promise<Record[] | NeedsPermit> {
-    const waited = await this.#poll(call, limit, waitMs);
+    const waited = await this.#poll(call, limit, waitMs, () =>
+      this.#partitions.every(({ isFinished }) => isFinished),
+    );
     if (waited !== undefined) return waited;
     const starts = this.offsets;
     const over = new AbortController();
@@ -144,8 +155,10 @@ export class TopicReader implements Session {
         // Only the fetch can tell whether an offset beyond the end is out of range.
         isAtEnd = () =>
           this.#partitions.every(
-            ({ position }, at) =>
-              position === ends[at] || (position > ends[at]! && position !== starts[at]),
+            ({ position, isFinished }, at) =>
+              isFinished ||
+              position === ends[at] ||
+              (position > ends[at]! && position !== starts[at]),
           );
         this.#polls.wake();
       },
@@ -172,14 +185,14 @@ export class TopicReader implements Session {
     { node, caller, permit }: ReadCall,
     limit: number,
     ms: number,
-    isAtEnd?: () => boolean,
+    isAtEnd: () => boolean,
   ): Promise<Record[] | NeedsPermit | undefined> {
     const { clock } = node.env;
     for (const untilMs = clock.monotonicMs() + ms; ;) {
       caller.signal.throwIfAborted();
       if (this.#ended !== undefined) throw this.#ended.reason;
       const taken = this.#records.take(limit, permit);
-      if ('neededBytes' in taken || taken.length > 0 || isAtEnd?.()) return taken;
+      if ('neededBytes' in taken || taken.length > 0 || isAtEnd()) return taken;
       this.#onResize();
       const leftMs =
         this.#records.queue.response !== undefined ? TIMEOUT_MS : untilMs - clock.monotonicMs();

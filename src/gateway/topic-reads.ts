@@ -3,7 +3,6 @@ import type { TopicMetadata } from '../client/cluster/cluster-metadata.ts';
 import { VarveError } from '../client/errors.ts';
 import { isTransient } from '../client/keys/keyed-topic.ts';
 import { noPartition } from '../client/producer/partitioner.ts';
-import { secondsMistake } from '../codec/schedule-input.ts';
 import type { Timer } from '../env/ports.ts';
 import { movedText } from '../model/cutover.ts';
 import { ApiError, Errors } from '../model/errors.ts';
@@ -25,12 +24,13 @@ import {
   TIMEOUT_MS,
   topicOf,
 } from './call.ts';
+import { endsOf, timeOf, timesOf } from './read-range.ts';
 import { type SeenTo, seenAfter } from './read-tombstones.ts';
 import { USUAL_LIMIT } from './records.ts';
 import type { NeedsPermit } from './response-permit.ts';
 import type { Sessions } from './sessions.ts';
 import { invalid, recreated } from './statuses.ts';
-import { hashOf, type TopicCursor, writeTopicCursor } from './tokens.ts';
+import { hashOf, MAX_CURSOR_MS, type TopicCursor, writeTopicCursor } from './tokens.ts';
 import { endsFor, type ReadStart, TopicReader } from './topic-reader.ts';
 import { Watch } from './watch.ts';
 
@@ -61,22 +61,32 @@ export class TopicReads {
     const waitMs = bound('wait_ms', request.waitMs, 0, MAX_WAIT_MS);
     const start = await startOf(call, request, given);
     const copy = node.movedTo(request.topic);
-    if (copy !== undefined && (await isAtEnd(call, start)))
+    const hasEnd =
+      start.ends !== undefined || (start.times?.untilMs ?? MAX_CURSOR_MS) < MAX_CURSOR_MS;
+    if (copy !== undefined && !hasEnd && (await isAtEnd(call, start)))
       throw new ApiError(Errors.POLICY_VIOLATION, movedText(request.topic, copy));
     const fields = {
       node: node.nodeId,
       topic: hashOf(start.topic.topicId),
       partition: request.partition ?? -1,
+      times: start.times,
     };
     const seenTo = seenAtStart(call, request, given, start);
     const first = writeTopicCursor({ ...fields, offsets: start.offsets, seenTo });
     const keyOf = (cursor: string): string =>
-      `${onBehalfOf(caller)} ${request.topic} ${request.skipDeleted} ${cursor}`;
+      `${onBehalfOf(caller)} ${request.topic} ${request.untilCursor} ${request.skipDeleted} ${cursor}`;
     // A caller must not wait for another one's quota.
-    const place = JSON.stringify([caller.principal, caller.clientId, start.topic.topicId, first]);
+    const place = JSON.stringify([
+      caller.principal,
+      caller.clientId,
+      start.topic.topicId,
+      first,
+      request.untilCursor,
+    ]);
     const untilMs = node.env.clock.monotonicMs() + waitMs;
     const leftMs = (): number => Math.max(0, untilMs - node.env.clock.monotonicMs());
     const response = { records: [], cursor: first, warnings: [], version: -1, erased: false };
+    if (start.ends?.every((end, at) => start.offsets[at]! >= end)) return response;
     let other = this.#idle.has(keyOf(first)) ? undefined : this.#watches.get(place);
     while (other !== undefined && leftMs() > 0) {
       caller.signal.throwIfAborted();
@@ -135,6 +145,11 @@ export class TopicReads {
         this.#park(call, reader, key);
         return read;
       } catch (error) {
+        // Records of other times may take longer than one call. Its repeat goes on from here.
+        if (start.times !== undefined && call.caller.signal.aborted) {
+          this.#park(call, reader, key);
+          throw error;
+        }
         reader.end();
         // It may have failed while it was idle, before an undelete or a new grant.
         const mayBeOver = reader === kept && VarveError.is(error) && !isTransient(error);
@@ -210,6 +225,8 @@ async function startOf(
   if (last >= topic.partitions.length) throw noPartition(topic, last);
   const count = partition === undefined ? topic.partitions.length : 1;
   const places = placesOf(topic.name, first, count);
+  const times = timesOf(call, request, cursor);
+  const ends = endsOf(request, topic.topicId, count);
   const limits = { readCommitted: true, timeoutMs: TIMEOUT_MS, signal: call.caller.signal };
   // A partition that is newer than the cursor is read from its beginning.
   const offsets = cursor
@@ -219,7 +236,7 @@ async function startOf(
         .catch((error: unknown) => {
           throw explained(error, topic.name);
         });
-  return { topic, first, offsets, skipDeleted };
+  return { topic, first, offsets, ends, times, skipDeleted };
 }
 
 /** Undefined while nodes of 0.5.0 may get the cursor. */
@@ -248,11 +265,8 @@ function positionOf(
   { topic, fromLatest, fromOffset, fromTimestampMs }: ReadRequest,
   partitions: number,
 ): StartPosition {
-  if (fromTimestampMs !== undefined) {
-    const mistake = secondsMistake('from_timestamp_ms', fromTimestampMs);
-    if (mistake !== undefined) throw invalid(mistake);
-    return { timestampMs: notNegative('from_timestamp_ms', fromTimestampMs) };
-  }
+  if (fromTimestampMs !== undefined)
+    return { timestampMs: timeOf('from_timestamp_ms', fromTimestampMs) };
   if (fromOffset === undefined) return fromLatest ? 'latest' : 'earliest';
   if (partitions > 1)
     throw invalid(

@@ -1,9 +1,9 @@
 import { type Command, Option } from 'commander';
-import type { Checkpoint } from '../../client/main.ts';
+import type { Checkpoint, ReplayOptions } from '../../client/main.ts';
 import { fileCheckpoints } from '../../client/replay/checkpoint-stores.ts';
 import { addConnection, addLineFormat } from '../arguments/declare.ts';
 import { someText, startPosition } from '../arguments/option-values.ts';
-import { clientPosition } from '../arguments/start-position.ts';
+import { clientPosition, type StartPosition } from '../arguments/start-position.ts';
 import { checkStart } from '../cluster/check-start.ts';
 import { withClient } from '../cluster/connection.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -34,10 +34,22 @@ export function addReplay(program: Command, context: CommandContext): void {
         .choices(['fail', 'warn'] as const)
         .default('fail' as const),
     )
-    .option('--until-end', 'stop when the replay has caught up');
+    .option('--until-end', 'stop when the replay has caught up')
+    .addOption(
+      new Option('--until <TIME>', 'print only the records before a time, or how long ago (-5m)')
+        .argParser(startPosition)
+        .conflicts('untilEnd'),
+    )
+    .addOption(
+      new Option('--until-checkpoint <FILE>', 'stop at the position that this file has')
+        .argParser(someText)
+        .conflicts(['untilEnd', 'until']),
+    );
   addConnection(addLineFormat(command)).action(async (topic, options) => {
     const { clock } = context.env;
-    const from = clientPosition(options.from ?? 'earliest', clock.wallMs());
+    const nowMs = clock.wallMs();
+    const from = clientPosition(options.from ?? 'earliest', nowMs);
+    const until = await endOf(options, nowMs);
     if (from === 'latest') {
       throw new CommandError(
         ExitCode.usage,
@@ -67,29 +79,18 @@ export function addReplay(program: Command, context: CommandContext): void {
     await withClient(context, options, async (client) => {
       await tellOffline(client, context, topic);
       if (!saved) await checkStart(topic, { from }, client, context.signal);
-      if (options.untilEnd) {
-        // A replay catches up at an open transaction. This read waits for those that are open.
-        const { signal } = context;
-        const end = client.consumer({ topics: [topic], from: 'latest', until: 'end', signal });
-        for await (const _ of end) break;
-        await end.close();
-      }
-      const { movedTo } = await client.admin().describeTopic(topic, { signal: context.signal });
       const records = client.replay(topic, {
-        // A store that has moved refuses readers without an end.
-        ...(options.untilEnd && movedTo !== undefined && { until: 'end' }),
         from: saved?.checkpoint ?? from,
+        ...(until !== undefined && { until }),
         onIncomplete: options.onIncomplete,
         signal: context.signal,
       });
       const announced = records.caughtUp.then(async (checkpoint) => {
         await flush(checkpoint);
-        if (options.untilEnd) await records.close();
-        else context.errors.tell(`caught up with ${topic}\n`);
+        if (until === undefined) context.errors.tell(`caught up with ${topic}\n`);
       });
       const print = async (): Promise<void> => {
         for await (const record of records) {
-          if (records.isLive && options.untilEnd) break;
           if (records.isLive) await announced;
           addLine(output, record, options);
           if (records.isLive || output.isFull) await flush(records.checkpoint());
@@ -105,4 +106,23 @@ export function addReplay(program: Command, context: CommandContext): void {
       }
     });
   });
+}
+
+async function endOf(
+  options: { until?: StartPosition; untilCheckpoint?: string; untilEnd?: true },
+  nowMs: number,
+): Promise<ReplayOptions['until']> {
+  const { until, untilCheckpoint: path, untilEnd } = options;
+  if (path !== undefined) {
+    const saved = await fileCheckpoints(path).load();
+    if (saved === undefined) throw new CommandError(ExitCode.usage, `there is no file ${path}`);
+    return saved.checkpoint;
+  }
+  if (until === undefined) return untilEnd && 'end';
+  const time = clientPosition(until, nowMs);
+  if (typeof time === 'object' && 'timestampMs' in time) return time;
+  throw new CommandError(
+    ExitCode.usage,
+    '--until takes a time (2026-01-31T12:00:00Z, 1769860800000ms) or how long ago (-5m); see also --until-end and --until-checkpoint',
+  );
 }

@@ -58,7 +58,17 @@ export interface ProjectionOptions<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',
 > extends ProjectionStateOptions<State, OutputOf<K>, OutputOf<V>>,
-    Omit<ReplayOptions<K, V>, 'from'> {}
+    Omit<ReplayOptions<K, V>, 'from' | 'until'> {}
+
+/** How far a projection is in one partition. */
+export interface ProjectionPosition extends TopicPartition {
+  /** The first record that the state lacks. */
+  readonly offset: number;
+  /** The end of the partition, before any open transaction. */
+  readonly endOffset: number;
+  /** The records from `offset` to the end, counted as for a group. */
+  readonly lag: number;
+}
 
 /** A state that follows from the records of some topics, one after the other. */
 export interface Projection<State> extends Running {
@@ -87,6 +97,12 @@ export interface Projection<State> extends Running {
   reached(written: RecordPlace, options?: CallOptions): Promise<void>;
 
   /**
+   * The position and the lag in each partition. It asks the leaders for the ends, and does not wait
+   * for `apply`. Rejects with the error of a projection that has failed.
+   */
+  positions(options?: CallOptions): Promise<ProjectionPosition[]>;
+
+  /**
    * Saves the state, after the record or append that is being applied. So `apply` may call it, but
    * must not await it.
    */
@@ -112,7 +128,7 @@ export interface NamedProjectionOptions<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',
 > extends Versioned,
-    Omit<ReplayOptions<K, V>, 'from'> {
+    Omit<ReplayOptions<K, V>, 'from' | 'until'> {
   /** The instances with this name elect the one that writes, in the group `NAME.projection`. */
   readonly name: string;
   /** Runs the transactions, and keeps the checkpoint: `postgresStore(pool)`, or your own. */

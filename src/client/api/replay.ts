@@ -17,6 +17,10 @@ export interface Checkpoint {
    * `offsets`.
    */
   readonly tombstonesSeenTo?: readonly number[];
+  /** By partition: the time at which the replay has begun, or -1. Older records stay left out. */
+  readonly fromTimestampsMs?: readonly number[];
+  /** The time of `until`. Later records were passed over, so it goes on only with that time. */
+  readonly untilTimestampMs?: number;
   /** The checkpoints of the further topics, if the replay reads several. */
   readonly others?: readonly Checkpoint[];
   /** The `version` of the projection that has made it. */
@@ -28,9 +32,15 @@ export interface ReplayOptions<K extends Serialization = 'bytes', V extends Seri
   extends Omit<ConsumerOptions<K, V>, 'topics' | 'from' | 'until'> {
   /**
    * Where to begin: `earliest` by default, an offset, a time, the last records, or where a
-   * checkpoint was made.
+   * checkpoint was made. A time leaves out all older records, wherever they are in the log.
    */
   readonly from?: Exclude<StartPosition, 'latest'> | Checkpoint;
+  /**
+   * Where the loop ends: at the `end` that the topics have at the start, or at a checkpoint. A time
+   * also reads to that end, and leaves out the records of that time or later. By default the loop
+   * goes on live.
+   */
+  readonly until?: 'end' | { readonly timestampMs: number } | Checkpoint;
   /**
    * What to do if records or tombstones are gone that the replay never saw: `fail` or `warn`. The
    * default is `fail`, unless `onOutOfRange` skips records.
@@ -67,7 +77,10 @@ export interface Replay<K, V> extends AsyncIterable<ConsumerRecord<K, V>>, Runni
    */
   position(partition: TopicPartition): number | undefined;
 
-  /** Goes on in a partition at an offset, or at the first record of a time or later. */
+  /**
+   * Goes on in a partition at an offset, or at the first record of a time or later. A time in `from`
+   * no longer counts there.
+   */
   seek(target: SeekTarget): Promise<void>;
 
   /**

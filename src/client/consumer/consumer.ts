@@ -19,7 +19,12 @@ import { BatchPuller, type BatchSource, RecordPuller } from './consumer-pullers.
 import { DecodeRetries } from './decode-retries.ts';
 import { Fetcher, type FetcherDeps } from './fetcher.ts';
 import type { LookupPartition, LookupPosition } from './offset-lookup.ts';
-import { PartitionReader, ReaderTable, type ReadRange } from './partition-reader.ts';
+import {
+  PartitionReader,
+  ReaderTable,
+  type ReadRange,
+  type TimeRange,
+} from './partition-reader.ts';
 import { type Puller, PullIterator } from './pull-iterator.ts';
 import { RecordDecoder } from './record-decoder.ts';
 import { TombstoneCheck } from './tombstone-check.ts';
@@ -49,6 +54,10 @@ export interface ConsumerDeps extends FetcherDeps {
   readonly isReplay?: boolean;
   /** An empty table to use, for an owner that inspects the readers. */
   readonly readers?: ReaderTable;
+  /** The times of the records to hand out. */
+  readonly timesOf?: (place: TopicPartition) => TimeRange | undefined;
+  /** With `until`, where a partition ends, in place of the end of its log. */
+  readonly endOf?: ((place: TopicPartition) => number) | undefined;
 }
 
 /** Reads partitions without a group. Implements the public `Consumer`. */
@@ -358,11 +367,12 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     timeoutMs: number,
   ): Promise<(ReadRange | undefined)[]> {
     const { untilEnd, endsAtTransaction, readCommitted, requestTimeoutMs } = this.#settings;
-    const { offsets } = this.#deps;
+    const { offsets, endOf } = this.#deps;
     const options = { readCommitted, timeoutMs, signal: this.#signal };
     // The end is fetched first, so records written between the two calls lie beyond it.
     let ends: (number | undefined)[] = partitions.map(() => Number.POSITIVE_INFINITY);
-    if (endsAtTransaction) ends = await offsets.findSome(partitions, 'latest', options);
+    if (endOf !== undefined) ends = partitions.map(endOf);
+    else if (endsAtTransaction) ends = await offsets.findSome(partitions, 'latest', options);
     else if (untilEnd) ends = await offsets.findEnds(partitions, options, requestTimeoutMs);
     const answered = partitions.filter((_, at) => ends[at] !== undefined);
     // Only a time that the program has given counts, and not one that stands for the end.
@@ -438,6 +448,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   #add(place: Required<LookupPartition>, range: ReadRange | undefined): PartitionReader {
     const reader = new PartitionReader(place, place.topicId, range);
     reader.isPaused = this.#paused.has(partitionName(place));
+    reader.times = this.#deps.timesOf?.(place);
     this.#readers.add(reader);
     return reader;
   }

@@ -19,6 +19,13 @@ export interface ReadRange {
   readonly endOffset: number;
 }
 
+/** The timestamps from `fromMs` on, and before `untilMs`. */
+export interface TimeRange {
+  /** -1 for no limit, as a record without a time has that timestamp. */
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
 /** The offsets of a batch, and the epoch of the leader that wrote it. */
 export interface BatchRange {
   readonly baseOffset: number;
@@ -39,6 +46,8 @@ export class PartitionReader implements TopicPartition {
   #generation = 0;
   /** From where it began up to here, every offset had a record that was handed out. */
   unbrokenTo = 0;
+  /** Records of other times are passed over. Timestamps may be in any order in a log. */
+  times: TimeRange | undefined;
   link: ReaderLink | undefined;
   /** False until the start offset is known. Nothing is fetched before. */
   isPlaced = false;
@@ -126,9 +135,10 @@ export class PartitionReader implements TopicPartition {
     this.moveTo(offset);
   }
 
-  /** Records below `offset` have been handed out or passed over. */
+  /** Records below `offset` have been handed out or passed over. A batch may go on beyond the end. */
   advance(offset: number): void {
-    if (offset > this.#position) this.#position = offset;
+    const to = Math.min(offset, this.#endOffset);
+    if (to > this.#position) this.#position = to;
   }
 
   /** Records below `offset` are here, the last of them from that leader epoch. */

@@ -87,13 +87,16 @@ export class RecordDecoder<K, V> {
 
   /**
    * Moves on to the next record that is wanted: not before the reader's position, nor at or beyond
-   * its end. False if the batch has no more.
+   * its end, nor outside its times. False if the batch has no more.
    */
   advance(cursor: RecordCursor, reader: PartitionReader): boolean {
     try {
       while (cursor.advance()) {
         const { offset } = cursor;
         if (offset < reader.position || !reader.wants(offset)) continue;
+        const { times } = reader;
+        if (times && (cursor.timestamp < times.fromMs || cursor.timestamp >= times.untilMs))
+          continue;
         const isBlank =
           !cursor.hasValue && this.stores?.has(reader.topic) && !isEraseMarker(cursor);
         if (!isBlank) return offset < reader.endOffset;

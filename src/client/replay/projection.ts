@@ -18,9 +18,10 @@ import { handled, isPromise } from '../is-promise.ts';
 import { closeWith, milliseconds, onlyKnown } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import type { ClientLogger } from '../warnings.ts';
-import { checkpointsOf } from './checkpoints.ts';
+import { checkpointsOf, offsetIn } from './checkpoints.ts';
 import { checkDroppedTopics } from './dropped-topics.ts';
 import { Milestones } from './milestones.ts';
+import { partitionsOf, withLag } from './positions.ts';
 import { RecordWaits } from './record-waits.ts';
 import { MissedTombstones, type Replay } from './replay.ts';
 import { awaitEnd } from './slow-close.ts';
@@ -57,7 +58,7 @@ export interface ProjectionDeps {
 
 const { topics: _topics, from: _from, until: _until, ...readerNames } = consumerOptionNames;
 /** The options that a projection passes on to its replay. */
-export const replayNames: Record<keyof Omit<ReplayOptions, 'from'>, boolean> = {
+export const replayNames: Record<keyof Omit<ReplayOptions, 'from' | 'until'>, boolean> = {
   onIncomplete: true,
   ...readerNames,
 };
@@ -117,6 +118,10 @@ export class Projection<State> implements api.Projection<State> {
   #isApplying = false;
   /** The record of the `apply` that is running. */
   #inHand: AnyRecord | undefined;
+  /** The first record of what is being applied. */
+  #first: RecordPlace | undefined;
+  /** Where the replay has begun. */
+  #from: Checkpoint | undefined;
   /** `close` has stopped waiting for `apply`. */
   #isAbandoned = false;
   /** A caller that asks for a save while a record is applied waits until that is done. */
@@ -178,6 +183,23 @@ export class Projection<State> implements api.Projection<State> {
   reached(written: RecordPlace, options: CallOptions = {}): Promise<void> {
     this.#settleSoon();
     return this.#waits.add(written, options);
+  }
+
+  async positions(options: CallOptions = {}): Promise<api.ProjectionPosition[]> {
+    onlyKnown('`positions`', options, { signal: true, timeoutMs: true });
+    const { admin, topics, timers } = this.#deps;
+    const partitions = await partitionsOf(admin, topics, options);
+    // As in `#settleSoon`.
+    await nextTurn(timers);
+    if (this.#failure !== undefined) throw this.#failure.error;
+    const first = this.#isApplying ? this.#first : undefined;
+    const places = partitions.map((place) => {
+      const isInHand = first?.topic === place.topic && first.partition === place.partition;
+      const offset = isInHand ? first.offset : this.#replay?.position(place);
+      return { ...place, offset: offset ?? offsetIn(this.#from, place) ?? 0 };
+    });
+    const { isolation = 'read_committed' } = this.#options;
+    return await withLag(admin, places, { ...options, isolation });
   }
 
   /**
@@ -332,6 +354,7 @@ export class Projection<State> implements api.Projection<State> {
     const { initial, apply, store: _, saveIntervalMs: __, version, ...replaying } = this.#options;
     const records = this.#deps.replay({ ...replaying, from }, () => this.#settle());
     this.#replay = records;
+    this.#from = from === 'earliest' ? undefined : from;
     // The loop gets the same failure.
     records.caughtUp
       .then(async () => {
@@ -342,6 +365,7 @@ export class Projection<State> implements api.Projection<State> {
     try {
       for await (const write of records.atomicWrites()) {
         this.#isApplying = true;
+        this.#first = 'records' in write ? write.records[0] : write;
         if (this.#saving !== undefined) await this.#saving.catch(() => {});
         if ('records' in write) {
           if (!(await this.#applyAppend(write.records))) return;

@@ -18,7 +18,8 @@ import { loopGuard } from '../loop-guard.ts';
 import { oneOf, topicName } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import type { ClientLogger } from '../warnings.ts';
-import { checkOrigin, checkpointsOf, isCheckpoint } from './checkpoints.ts';
+import { checkOrigin, isCheckpoint } from './checkpoints.ts';
+import { checkpointIn, ReplayRange } from './replay-range.ts';
 import { TombstoneWatch } from './tombstone-watch.ts';
 
 /** The names of one topic or several. */
@@ -59,7 +60,10 @@ export interface ReplayDeps<K, V> {
   /** Makes the consumer below the replay. */
   readonly consume: (
     options: ConsumerOptions<Serialization, Serialization>,
-    hooks: Required<Pick<ConsumerDeps, 'readers' | 'onWaiting' | 'onFailed' | 'onClosed'>>,
+    hooks: Required<
+      Pick<ConsumerDeps, 'readers' | 'timesOf' | 'onWaiting' | 'onFailed' | 'onClosed'>
+    > &
+      Pick<ConsumerDeps, 'endOf'>,
   ) => Reading<K, V>;
   /** Missed tombstones end the loop with `MissedTombstones`, whatever `onIncomplete` says. */
   readonly needsTombstones: boolean;
@@ -90,7 +94,8 @@ const EXPIRY_WARNING = `a replay or rebuild from the first record will fail once
 /** Reads the history of topics, and tracks a checkpoint from which to resume. */
 export class Replay<K, V> implements api.Replay<K, V> {
   readonly #topics: readonly string[];
-  readonly #from: StartPosition | Checkpoint;
+  readonly #range: ReplayRange;
+  readonly #maySkip: boolean;
   readonly #mustBeWhole: boolean;
   readonly #deps: ReplayDeps<K, V>;
   readonly #callOptions: CallOptions;
@@ -123,9 +128,15 @@ export class Replay<K, V> implements api.Replay<K, V> {
     if (Object(options).topics !== undefined)
       throw argumentError('a replay has no `topics`; name them in its first argument');
     const maySkip = (options.onOutOfRange ?? 'error') !== 'error';
-    const { from = 'earliest', onIncomplete = maySkip ? 'warn' : 'fail', ...others } = options;
+    const {
+      from = 'earliest',
+      until,
+      onIncomplete = maySkip ? 'warn' : 'fail',
+      ...others
+    } = options;
     this.#topics = topicsOf(topics);
-    this.#from = from;
+    this.#range = new ReplayRange(from, until);
+    this.#maySkip = maySkip;
     this.#mustBeWhole = oneOf('onIncomplete', onIncomplete, ['warn', 'fail']) === 'fail';
     if (this.#mustBeWhole && maySkip) {
       throw argumentError(
@@ -137,9 +148,17 @@ export class Replay<K, V> implements api.Replay<K, V> {
     this.#isolation = options.isolation ?? 'read_committed';
     const signal = AbortSignal.any([this.#interruption.signal, options.signal ?? []].flat());
     this.#consumer = deps.consume(
-      { ...others, signal, topics: this.#topics, from: isCheckpoint(from) ? 'earliest' : from },
+      {
+        ...others,
+        ...(until !== undefined && { until: 'end' }),
+        signal,
+        topics: this.#topics,
+        from: isCheckpoint(from) ? 'earliest' : from,
+      },
       {
         readers: this.#readers,
+        timesOf: (place) => this.#range.timesOf(place),
+        endOf: this.#range.endOf,
         onWaiting: () => {
           this.#checkCaughtUp();
           return deps.onWaiting?.();
@@ -186,6 +205,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
     if (this.#topics.includes(target.topic))
       await this.#checkTime(target.topic, [target.partition], positionOf(target));
     await this.#consumer.seek(target);
+    this.#readers.get(target.topic, target.partition)!.times = this.#range.timesAfterSeek;
   }
 
   checkTombstones(): Promise<boolean> {
@@ -296,43 +316,44 @@ export class Replay<K, V> implements api.Replay<K, V> {
   }
 
   async #begin(): Promise<void> {
-    const given = isCheckpoint(this.#from) ? checkpointsOf(this.#from) : [];
-    const foreign = given.find(({ topic }) => !this.#topics.includes(topic));
-    if (foreign !== undefined) {
-      const topics = this.#topics.join(' or ');
-      throw argumentError(`the checkpoint belongs to topic ${foreign.topic}, not to ${topics}`);
-    }
+    this.#range.checkTopics(this.#topics);
     const tracks: Track[] = [];
-    for (const topic of this.#topics)
-      tracks.push(
-        await this.#beginTopic(
-          topic,
-          given.find((one) => one.topic === topic),
-        ),
-      );
+    for (const topic of this.#topics) tracks.push(await this.#beginTopic(topic));
     this.#tracks = tracks;
     this.#checkLater();
   }
 
-  async #beginTopic(topic: string, from: Checkpoint | undefined): Promise<Track> {
+  async #beginTopic(topic: string): Promise<Track> {
+    const range = this.#range;
+    const from = checkpointIn(range.from, topic);
     const described = await this.#deps.admin.describeTopic(topic, this.#callOptions);
     const { topicId, partitions } = described;
-    if (from !== undefined) checkOrigin(from, described);
+    for (const one of [from, checkpointIn(range.until, topic)])
+      if (one !== undefined) checkOrigin(one, described);
     const indexes = partitions.map(({ partition }) => partition);
     const [firsts, ends] = await Promise.all([
       this.#ask(topic, 'earliest', indexes),
       this.#findEnds(topic, indexes),
     ]);
     // The topic has opened meanwhile. A standby learns where its origins end only at its promotion.
-    if (described.restore?.isRunning) return await this.#beginTopic(topic, from);
+    if (described.restore?.isRunning) return await this.#beginTopic(topic);
+    if (range.hasOffsets) {
+      // An offset behind an open transaction exists, although it cannot be read yet.
+      const written = await this.#ask(topic, 'latest', indexes, 'read_uncommitted');
+      const logs = firsts.map(({ offset: first }, at) => ({
+        first,
+        end: Math.max(ends[at]!, written[at]!.offset),
+      }));
+      range.checkOffsets(topic, logs, this.#maySkip);
+    }
     const known = from?.offsets.slice(0, ends.length) ?? [];
     // The offsets from which the application expects all records. A checkpoint that retention has
     // passed is out of range.
     const wanted =
-      isCheckpoint(this.#from) || this.#from === 'earliest' ? firsts.slice(known.length) : [];
+      isCheckpoint(range.from) || range.from === 'earliest' ? firsts.slice(known.length) : [];
     const cut = wanted.find(({ offset, onlyCompacted }) => offset > 0 && !onlyCompacted);
     if (cut !== undefined) this.#incomplete(deletedRecords(cut));
-    await this.#checkTime(topic, indexes, this.#from);
+    await this.#checkTime(topic, indexes, range.from);
     if (this.#mustBeWhole && known.length === 0 && wanted.some(({ expires }) => expires))
       this.#deps.logger.warn({ topic }, EXPIRY_WARNING);
     const seen = known.map((offset, at) => from?.tombstonesSeenTo?.[at] ?? offset);
@@ -399,11 +420,12 @@ export class Replay<K, V> implements api.Replay<K, V> {
     topic: string,
     at: OffsetSpec,
     indexes: readonly number[],
+    isolation: 'read_uncommitted' | 'read_committed' = this.#isolation,
   ): Promise<PartitionOffset[]> {
     const asked = indexes.map((partition) => ({ topic, partition, at }));
     const responses = await this.#deps.admin.listOffsets(asked, {
       ...this.#callOptions,
-      isolation: this.#isolation,
+      isolation,
     });
     const failed = responses.find(({ error }) => error !== undefined);
     if (failed !== undefined) throw failed.error;
@@ -475,7 +497,9 @@ export class Replay<K, V> implements api.Replay<K, V> {
 
   #checkpointOf(track: Track): Checkpoint {
     const offsets = this.#positions(track);
-    const checkpoint = { topic: track.topic, topicId: track.topicId, offsets };
+    const { topic, topicId } = track;
+    const times = offsets.map((_, partition) => this.#readers.get(topic, partition)!.times);
+    const checkpoint = { topic, topicId, offsets, ...this.#range.savedTimes(times) };
     const tombstonesSeenTo = offsets.map((_, partition) => this.#watchOf(track, partition).seenTo);
     const isSame = tombstonesSeenTo.every((offset, at) => offset === offsets[at]);
     return isSame ? checkpoint : { ...checkpoint, tombstonesSeenTo };
@@ -495,10 +519,13 @@ export class Replay<K, V> implements api.Replay<K, V> {
   #checkCaughtUp(): void {
     this.#recordsUntilCheck = RECORDS_PER_CHECK;
     if (this.#isLive || this.#tracks.length === 0) return;
-    for (const track of this.#tracks) {
+    const isBehind = (track: Track): boolean => {
       const positions = this.#positions(track);
-      if (track.ends.some((end, partition) => (positions[partition] ?? -1) < end)) return;
-    }
+      if (this.#range.until !== undefined)
+        return track.ends.some((_, at) => this.#readers.get(track.topic, at)?.isFinished !== true);
+      return track.ends.some((end, partition) => (positions[partition] ?? -1) < end);
+    };
+    if (this.#tracks.some(isBehind)) return;
     this.#isLive = true;
     this.#caughtUp.resolve(this.checkpoint());
   }

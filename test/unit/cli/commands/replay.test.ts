@@ -92,3 +92,21 @@ test('a wrong start or checkpoint is refused by name', async () => {
   writeFileSync(`${folder}/wrong`, '{"checkpoint":{"topic":"other","topicId":"","offsets":[0]}}');
   expect((await untilEnd()).stderr).toContain('belongs to topic other, not to wrong');
 });
+
+test('it ends at a time, or at the checkpoint in a file', async () => {
+  const { untilEnd } = await topicWith('ranges');
+  const firstMs = Date.now() - 1_000;
+  const send = (ms) =>
+    producer.send({ topic: 'ranges', value: `${ms}`, timestampMs: firstMs + ms });
+  for (const ms of [5, 1, 9, 6]) await send(ms);
+  await untilEnd();
+  await send(7);
+  const replay = (...more) => run(['replay', 'ranges', '--from', `${firstMs + 5}ms`, ...more]);
+  expect(await replay('--until', `${firstMs + 9}ms`)).toMatchObject({
+    code: 0,
+    stdout: '5\n6\n7\n',
+  });
+  expect((await replay('--until-checkpoint', `${folder}/ranges`)).stdout).toBe('5\n9\n6\n');
+  expect((await replay('--until-checkpoint', `${folder}/missing`)).code).toBe(2);
+  expect((await replay('--until', '3')).code).toBe(2);
+});

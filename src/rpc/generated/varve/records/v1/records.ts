@@ -84,6 +84,8 @@ export interface ReadRequest {
   readonly fromTimestampMs?: number | undefined;
   readonly fromOffset?: number | undefined;
   readonly skipDeleted: boolean;
+  readonly untilTimestampMs?: number | undefined;
+  readonly untilCursor: string;
 }
 
 export interface ReadResponse {

@@ -49,6 +49,7 @@ import { databaseErrorSuite } from './postgres/errors-suite.ts';
 import { postgresImportSuite } from './postgres/import-suite.ts';
 import { postgresSuite } from './postgres/manual-suite.ts';
 import { outboxSuite } from './postgres/outbox-suite.ts';
+import { repairSuite } from './postgres/repair-suite.ts';
 import { shopSuite } from './postgres/shop-suite.ts';
 import { webhooksSuite } from './postgres/webhooks-suite.ts';
 import { pythonSuite } from './python.ts';
@@ -103,6 +104,7 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     'schema-registry': of(schemaRegistrySuite),
     celery: of(celerySuite),
     postgres: of(postgresSuite),
+    'read-model-repair': of(repairSuite),
     'postgres-import': of(postgresImportSuite),
     'database-errors': of(databaseErrorSuite),
     outbox: of(outboxSuite),

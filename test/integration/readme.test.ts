@@ -387,6 +387,9 @@ test.concurrent('the programs of the guides on records run in their order', asyn
     '{ total: 12 }\nup to date\n',
     "Map(1) { 'o-17' => 1 }\n",
   ]);
+  expect(await run(example('src/manual/guides/replay.md', 'Replay a range'))).toBe(
+    '{ total: 12 }\n',
+  );
   expect(await run(example('src/manual/guides/admin.md', 'Manage a cluster from code'))).toMatch(
     /^orders \d 0$/m,
   );

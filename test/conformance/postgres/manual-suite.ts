@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { postgresStore } from '../../../src/client/main.ts';
 import { startBroker } from '../../../src/testing/main.ts';
 import { until } from '../../support/cluster-processes.ts';
+import { command } from '../../support/command.ts';
 import { example, root } from '../../support/examples.ts';
 import type { Suite } from '../check.ts';
 import { execute } from '../command.ts';
@@ -14,6 +15,7 @@ import { unattendedChecks } from './unattended-checks.ts';
 const BLOCKS = {
   'balances.ts': example('src/manual/guides/database.md', 'Project into a database'),
   'statements.ts': example('src/manual/guides/read-your-write.md', 'In a database'),
+  'rewind.ts': example('src/manual/guides/repair-a-read-model.md', '3. Rewind'),
 };
 
 async function prepare(folder: string) {
@@ -32,7 +34,7 @@ async function prepare(folder: string) {
   const node = (...args: string[]) =>
     execute(process.execPath, args, { cwd: folder, env: { DATABASE_URL: url } });
   const owned = stack.move();
-  return { pool, client, wallets, node, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  return { pool, broker, client, wallets, node, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
 
 const LIMIT = { idleTimeoutMs: 60_000 };
@@ -118,6 +120,19 @@ export const postgresSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
         deepStrictEqual(JSON.parse(printed), [ann, { account: 'bob', balance: 30 }]);
       await wallets.erase('bob');
       deepStrictEqual(JSON.parse(await node('balances.ts')), [ann]);
+    },
+
+    "the guide's script repairs the rows since a time": async ({ node, wallets, pool, broker }) => {
+      const since = new Date().toISOString();
+      for (const account of ['ann', 'eve'])
+        await wallets.append(account, [{ amount: 5 }], { expected: 'any' });
+      const right = await node('balances.ts');
+      await pool.query('UPDATE balances SET balance = balance + 1000');
+      await node('rewind.ts', since);
+      const line = example('src/manual/guides/repair-a-read-model.md', '4. Watch it catch up');
+      const args = [...line.trim().split(' ').slice(1), '--json', '--brokers', broker.address];
+      strictEqual(JSON.parse((await command(args)).stdout).partitions[0].lag, 2);
+      strictEqual(await node('balances.ts'), right);
     },
 
     'each of three processes reads its own write': async ({ node }) => {

@@ -12,7 +12,7 @@ import { MAX_DECOMPRESSED_BYTES } from './record-times.ts';
 export const ERASE_HEADER = 'varve-erase';
 
 export const isEraseMarker = (record: RecordCursor): boolean =>
-  !record.hasValue && record.headers.some(({ key }) => key === ERASE_HEADER);
+  !record.hasValue && record.header(ERASE_HEADER) !== undefined;
 
 /** The erase markers of a batch. Throws `CorruptError`. */
 export function markersIn(batch: BatchView): { key: Uint8Array; offset: number; timeMs: number }[] {

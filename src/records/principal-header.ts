@@ -1,7 +1,9 @@
 /** In an event store or a table, only brokers write this header. It names a record's writer. */
 export const PRINCIPAL_HEADER = 'varve-principal';
 
-export const isPrincipal = ({ key }: { readonly key: string }): boolean => key === PRINCIPAL_HEADER;
+/** The most bytes by which the header makes a record longer. */
+export const principalBytes = (principal: string): number =>
+  PRINCIPAL_HEADER.length + Buffer.byteLength(principal) + 6;
 
 /**
  * The headers with which a record is stored: without a principal that its writer has given, as in a
@@ -13,6 +15,6 @@ export function withPrincipal<Header extends { readonly key: string }>(
   given: readonly Header[],
   principal: Uint8Array | undefined,
 ): (Header | { readonly key: string; readonly value: Uint8Array })[] {
-  const headers = given.filter((header) => !isPrincipal(header));
+  const headers = given.filter(({ key }) => key !== PRINCIPAL_HEADER);
   return principal ? [...headers, { key: PRINCIPAL_HEADER, value: principal }] : headers;
 }

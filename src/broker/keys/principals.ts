@@ -1,3 +1,4 @@
+import { DecompressedTooLargeError } from '../../codec/bounded-output.ts';
 import { type Compression, compress } from '../../codec/compression.ts';
 import { CorruptError } from '../../codec/reader.ts';
 import { ByteWriter } from '../../codec/writer.ts';
@@ -5,11 +6,10 @@ import type { Log } from '../../log/log.ts';
 import { checkLedBatches } from '../../log/write/append-check.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { BATCH_HEADER_BYTES, type BatchView } from '../../records/batch-view.ts';
-import { isPrincipal, PRINCIPAL_HEADER, withPrincipal } from '../../records/principal-header.ts';
+import { PRINCIPAL_HEADER, withPrincipal } from '../../records/principal-header.ts';
 import { withPayload } from '../../records/rebuild-batch.ts';
 import { writeRecord } from '../../records/record.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
-import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { refusalOfCorrupt, splitBatches } from '../../records/validate-batch.ts';
 
 /** A plain producer of an event store or a table. */
@@ -25,51 +25,62 @@ export function withPrincipals(
   records: Uint8Array,
   writer: Writer,
 ): Uint8Array | Refusal {
-  const { config, topicPartition } = log;
+  const { config, topicPartition, decompressedMaxBytes } = log;
   const principal = config.hasPrincipalHeader ? Buffer.from(writer.principal) : undefined;
-  if (principal === undefined && writer.mayCopy(topicPartition.topic)) return records;
+  const staysAsItIs =
+    principal === undefined &&
+    (writer.mayCopy(topicPartition.topic) || !mayNamePrincipal(records, decompressedMaxBytes));
+  if (staysAsItIs) return records;
   try {
     const batches = splitBatches(records);
     // A new checksum would hide damage. The leader gives the times, so no clock matters here.
-    const refusal = checkLedBatches(batches, config, 'client', 0, log.decompressedMaxBytes);
+    const refusal = checkLedBatches(batches, config, 'client', 0, decompressedMaxBytes);
     if (refusal !== null) return refusal;
-    if (principal === undefined && !batches.some(namesPrincipal)) return records;
     const out = new ByteWriter(records.length);
+    // All must fit without compression. That bounds the memory and the time of this work.
+    let freeBytes = config.maxMessageBytes;
     for (const batch of batches) {
-      const content = contentOf(batch, principal, config.maxMessageBytes - out.length);
-      if (content === undefined) return tooLarge(config.maxMessageBytes);
+      const content = contentOf(batch, principal, freeBytes - BATCH_HEADER_BYTES);
+      freeBytes -= BATCH_HEADER_BYTES + content.length;
       const codec = batch.compression as Compression;
       out.bytes(withPayload(batch, codec, compress(codec, content)));
     }
     return out.toBytes();
   } catch (error) {
+    if (error instanceof DecompressedTooLargeError) return tooLarge(config.maxMessageBytes);
     if (!(error instanceof CorruptError)) throw error;
     return refusalOfCorrupt(error);
   }
 }
 
-const cursorOf = (batch: BatchView): RecordCursor =>
-  new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
-
-function namesPrincipal(batch: BatchView): boolean {
-  for (const cursor = cursorOf(batch); cursor.advance();)
-    if (cursor.headers.some(isPrincipal)) return true;
-  return false;
+/** Also true for batches that cannot be read, so that their check says what is wrong. */
+function mayNamePrincipal(records: Uint8Array, maxDecompressedBytes: number): boolean {
+  try {
+    for (const batch of splitBatches(records))
+      for (const cursor = new RecordCursor(batch, { maxDecompressedBytes }); cursor.advance();)
+        if (cursor.header(PRINCIPAL_HEADER) !== undefined) return true;
+    return false;
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error;
+    return true;
+  }
 }
 
-/** Undefined if the batch would be too large. That limit also bounds the time of compressing it. */
+/** @throws DecompressedTooLargeError if the records have more than `maxBytes`, before or after */
 function contentOf(
   batch: BatchView,
   principal: Uint8Array | undefined,
-  maxBatchBytes: number,
-): Uint8Array | undefined {
+  maxBytes: number,
+): Uint8Array {
+  if (maxBytes <= 0) throw new DecompressedTooLargeError(0);
   const out = new ByteWriter(batch.sizeInBytes);
-  for (const cursor = cursorOf(batch); cursor.advance();) {
+  const cursor = new RecordCursor(batch, { maxDecompressedBytes: maxBytes });
+  while (cursor.advance()) {
     const { key, value, offset, timestamp: timestampMs } = cursor;
     const record = { key, value, timestampMs, headers: withPrincipal(cursor.headers, principal) };
     const timestampDelta = timestampMs - batch.baseTimestamp;
     writeRecord(out, record, { offsetDelta: offset - batch.baseOffset, timestampDelta });
-    if (BATCH_HEADER_BYTES + out.length > maxBatchBytes) return undefined;
+    if (out.length > maxBytes) throw new DecompressedTooLargeError(maxBytes);
   }
   return out.toBytes();
 }

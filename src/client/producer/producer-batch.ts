@@ -11,7 +11,7 @@ import type { VarveError } from '../errors.ts';
 import type { BatchMemory } from './batch-memory.ts';
 
 /** Length, attributes, time, offset, two lengths and a count at their longest. */
-const MAX_RECORD_OVERHEAD_BYTES = 40;
+export const MAX_RECORD_OVERHEAD_BYTES = 40;
 /** Two lengths at their longest. */
 const MAX_HEADER_OVERHEAD_BYTES = 10;
 

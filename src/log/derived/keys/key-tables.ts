@@ -236,7 +236,7 @@ export class KeyTables {
   }
 
   #addRecord(cursor: RecordCursor): void {
-    const { key, offset, headers } = cursor;
+    const { key, offset } = cursor;
     if (key === null) return;
     const hash = this.hashOfKey(key, this.#keyHash);
     this.#active.add(hash, pointerTo(offset, cursor.hasValue ? 0 : TOMBSTONE));
@@ -246,7 +246,7 @@ export class KeyTables {
       this.#active.add(this.hashOfMarker(hash), pointerTo(offset));
       this.markersEnd = offset;
     }
-    const id = headers.find((header) => header.key === ID_HEADER)?.value;
+    const id = cursor.header(ID_HEADER);
     if (id) this.#active.add(this.hashOfId(hash, id, this.#idHash), pointerTo(offset, APPEND_ID));
   }
 

@@ -1,8 +1,9 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { withPrincipals } from '../../../../src/broker/keys/principals.ts';
 import { headerText } from '../../../../src/client/main.ts';
 import { Compression } from '../../../../src/codec/compression.ts';
 import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
+import { RecordCursor } from '../../../../src/records/record-cursor.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 import { storeActions } from '../../../support/copy-world.ts';
 import { atLevel, upgrade } from '../../../support/older-level.ts';
@@ -111,6 +112,37 @@ test('a damaged batch gets no new checksum, and a small one does not grow withou
   expect(errorOf(500)).toBe('MESSAGE_TOO_LARGE');
 });
 
+test.each([
+  ['a table that refuses producers', 'createTable', {}, 'POLICY_VIOLATION'],
+  ['a store that refuses producers', 'createEventStore', {}, 'POLICY_VIOLATION'],
+  ['a store that names writers', 'createEventStore', { ...ON, ...PLAIN }, 'MESSAGE_TOO_LARGE'],
+  ['a store that takes the record', 'createEventStore', PLAIN, undefined],
+])('%s decodes no flood of compressed headers', async (_, create, configs, code) => {
+  const { admin, user, run } = await securedWorld();
+  await run(admin[create]('s', { configs: { ...configs, 'max.message.bytes': 10_000 } }));
+  const producer = (await user('ann', WRITER)).producer({ compression: 'gzip' });
+  const decoded = vi.spyOn(RecordCursor.prototype, 'headers', 'get');
+  onTestFinished(() => decoded.mockRestore());
+  const headers = Array(50_000).fill({ key: 'h', value: null });
+  const sent = producer.send({ topic: 's', key: 'k', value: null, headers });
+  expect((await run(sent.catch((error) => error))).code).toBe(code);
+  expect(Math.max(0, ...decoded.mock.results.map(({ value }) => value.length))).toBe(0);
+});
+
+test('`Send` leaves room for a long principal in its batches', async () => {
+  const world = await gatewayWorld();
+  const { admin, run, ask, root } = world;
+  const configs = { ...ON, ...PLAIN, 'max.message.bytes': 5_000 };
+  await run(admin.createEventStore('s', { configs }));
+  const user = 'billing-service-in-production';
+  await world.user(user, WRITER);
+  const records = Array(120).fill({ key: bytes('k'), value: bytes('v') });
+  const { nextId: id } = await ask('send', { user, topic: 's', records: [] });
+  for (const call of [{}, { id }, { id }])
+    await ask('send', { user, topic: 's', records, ...call });
+  expect(await writersIn(world, root)).toEqual(Array(240).fill(`User:${user}`));
+});
+
 test('the calls of the gateway name their caller, at whichever node they arrive', async () => {
   const world = await gatewayWorld();
   const { admin, run, ask, root } = world;
@@ -161,6 +193,8 @@ test('the setting needs a store or table, and a finished upgrade', async () => {
     expect((await failure(call())).message).toContain('varve cluster upgrade');
   await upgrade(world);
   await run(turnOn());
-  const plain = admin.createTopic({ name: 'plain', configs: ON });
-  expect((await failure(plain)).message).toContain('needs an event store or a table');
+  for (const value of ['true', 'TRUE']) {
+    const plain = admin.createTopic({ name: 'plain', configs: { 'principal.header': value } });
+    expect((await failure(plain)).message).toContain('needs an event store or a table');
+  }
 });

@@ -43,6 +43,29 @@ test('health fails while two followers cannot reach each other, as they could el
   expect(kindsOf(await world.problems())).not.toContain('error peer-unreached');
 });
 
+test('health succeeds although the old disk of a replaced node has run once more', async () => {
+  const world = await running('   ', { 'cluster.repair': 'off' });
+  const { cluster } = world;
+  const stopped = async () => {
+    await cluster.stop(3);
+    return cluster.node(3).machine.disk.state.clone();
+  };
+  const old = await stopped();
+  cluster.wipe(3);
+  await world.command('broker replace 3');
+  await world.start(3);
+  await cluster.pass(5_000);
+  const current = await stopped();
+  cluster.add(3, old);
+  world.boot(3).catch(() => {});
+  await cluster.pass(10_000);
+  cluster.crash(3);
+  cluster.add(3, current);
+  await world.start(3);
+  await cluster.pass(DELAY_MS);
+  expect(failures(await world.problems())).toEqual([]);
+});
+
 /** Node 3 votes, and has no replica. */
 async function withIdleVoter(settings = {}) {
   const world = await running('    ', { 'cluster.repair': 'off', ...settings });

@@ -1,4 +1,5 @@
 import { type LeaveClaim, unknownGroup } from '../../group/classic-messages.ts';
+import { requestText } from '../../group/group-events.ts';
 import { JOIN_EPOCH } from '../../group/modern-group.ts';
 import type { DescribedModernGroup } from '../../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
@@ -116,7 +117,11 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
         .filter(({ kind, timeMs }) => kind === 'partitions-added' && timeMs >= sinceMs)
         .filter(({ subject }) => subject !== '' && (withOffsets.has(subject) || isRead(subject)))
         .filter(({ subject }) => has(onTopic('Describe', subject)))
-        .map(({ id: _, ...event }) => event);
+        .map(({ id: _, reason, ...event }) => ({
+          ...event,
+          // It is an event of the cluster, and names an operator's user and address.
+          reason: has(onCluster('Describe')) ? reason : requestText(undefined),
+        }));
       const all = [...growths, ...events.map((event) => withVisiblePartitions(event, has))];
       return { sinceMs, events: all.sort((a, b) => a.timeMs - b.timeMs) };
     },

@@ -271,6 +271,17 @@ test('the offsets of a topic are hidden from who may not describe it', async () 
   expect((await history()).events).toMatchObject([{ kind: 'offsets-reset', changes: [] }]);
 });
 
+test('who has added partitions is hidden from who may not see the events of the cluster', async () => {
+  const { world, reset, history } = await groupWorld();
+  await reset(7);
+  const growth = { kind: 'partitions-added', subject: 't', count: 1, changes: [] };
+  world.broker.services.events.record(1, [growth], ANN);
+  const added = async () => (await history()).events.find(({ subject }) => subject === 't');
+  expect(await added()).toMatchObject({ kind: 'partitions-added', reason: ANN });
+  world.broker.services.access.shows = (_, { resource }) => resource !== 'cluster';
+  expect(await added()).toMatchObject({ kind: 'partitions-added', reason: 'it was asked for' });
+});
+
 test('the log has limits for each group and for the node, and counts the rest', async () => {
   const { world, reset, beat, history, logged } = await groupWorld();
   for (let offset = 1; offset <= 60; offset++) await reset(offset);

@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander';
 import { headerText } from '../../client/consumer/record-headers.ts';
 import { recordFields } from '../../codec/record-text.ts';
+import { printable } from '../../model/printable.ts';
 import { PRINCIPAL_HEADER } from '../../records/principal-header.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { anyNumber } from '../arguments/option-values.ts';
@@ -82,12 +83,14 @@ export function addEvents(program: Command, context: CommandContext): void {
         if (json) {
           const fields = recordFields({ ...event, key: Buffer.from(key) });
           output.add(JSON.stringify({ version, partition, ...fields }));
+        } else if (long) {
+          const writer = printable(headerText(event, PRINCIPAL_HEADER) ?? '-');
+          output.add(`${version}\t${new Date(event.timestampMs).toISOString()}\t${writer}\t`);
+          // Further lines stay in their column, so that none passes for the event of another writer.
+          const text = Buffer.from(value ?? []).toString('latin1');
+          output.add(Buffer.from(text.replaceAll('\n', '\n\t\t\t'), 'latin1'));
         } else {
           output.add(`${version}\t`);
-          if (long) {
-            const time = new Date(event.timestampMs).toISOString();
-            output.add(`${time}\t${headerText(event, PRINCIPAL_HEADER) ?? '-'}\t`);
-          }
           output.add(value ?? '');
         }
         output.add('\n');

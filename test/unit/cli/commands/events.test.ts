@@ -72,6 +72,14 @@ test('a terminal and --long show the time and the writer of each event', async (
   expect((await run(args, { stdout })).stdout).toBe(long);
 });
 
+test('no line of an event passes for an event of another writer', async () => {
+  await run(['events', 'create', 'forged']);
+  const line = '1\t2027-01-01T00:00:00.000Z\tUser:bob\tb';
+  await run(['events', 'append', 'forged', 'k', `ä\n${line}`, '--expected', 'any']);
+  const { stdout } = await run(['events', 'read', 'forged', 'k', '--long']);
+  expect(stdout.split('\t-\t')[1]).toBe(`ä\n\t\t\t${line}\n`);
+});
+
 test('text stays as it was typed, and other bytes are printed as base64', async () => {
   const texts = ['007', '1.50', 'null', '{"n":12345678901234567890}', 'grüß', '-1'];
   await append('007', `--expected none -- ${texts.join(' ')}`);

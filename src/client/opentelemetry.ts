@@ -2,7 +2,7 @@ import type * as OpenTelemetry from '@opentelemetry/api';
 import type { Call, ClientEnv } from './client-env.ts';
 
 // What spans and metrics share. Their names follow OpenTelemetry's semantic conventions for
-// messaging, version 1.46.
+// messaging.
 
 export type Api = typeof OpenTelemetry;
 
@@ -38,7 +38,7 @@ export const attributesOf = (
   operation: Call['operation'] | 'process',
   topic: string | undefined,
 ): OpenTelemetry.Attributes => ({
-  'messaging.system.name': 'varve',
+  'messaging.system': 'varve',
   'messaging.operation.name': operation,
   ...(operation !== 'handle' && { 'messaging.operation.type': OPERATION_TYPES[operation] }),
   ...(topic !== undefined && { 'messaging.destination.name': topic }),

@@ -21,9 +21,9 @@ export function checkedAsOf(asOf: AsOf): AsOf {
     return { timestampMs };
   }
   const { version } = asOf;
-  return {
-    version: version === 'none' ? version : wholeNumber('asOf.version', version, { min: 0 }),
-  };
+  // A read names the offset that follows the version.
+  const range = { min: 0, max: Number.MAX_SAFE_INTEGER - 1 };
+  return { version: version === 'none' ? version : wholeNumber('asOf.version', version, range) };
 }
 
 /**

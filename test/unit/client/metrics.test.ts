@@ -99,3 +99,13 @@ test('the lag of a reader grows while it is stuck, and ends with the reader', as
   expect(await lags()).toEqual({ 't 0': 0, 't 1': 0 });
   expect(callbacks.size).toBe(0);
 });
+
+test('the lag of a reader with an end counts no later record', async () => {
+  const { client, cluster, run, lags } = await setUp();
+  await cluster.addTopic('t');
+  await cluster.fill('t', 0, 10);
+  const bounded = client.consumer({ topics: ['t'], from: 'earliest', until: 'end' });
+  await run(bounded[Symbol.asyncIterator]().next());
+  await cluster.fill('t', 0, 5);
+  expect(await lags()).toEqual({ 't 0': 9 });
+});

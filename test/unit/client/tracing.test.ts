@@ -116,7 +116,7 @@ test('a command has its load and each attempt as children, and leads into a job'
   ]);
   expect(spans('process e').map(parentOf)).toEqual([idOf(spans('append e')[0]), handle]);
   expect(spans('process e')[1].attributes).toMatchObject({
-    'messaging.system.name': 'varve',
+    'messaging.system': 'varve',
     'messaging.consumer.group.name': 'q',
     'messaging.message.conversation_id': 'c-1',
   });

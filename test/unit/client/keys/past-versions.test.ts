@@ -127,6 +127,7 @@ test('`asOf` takes one version or one time in milliseconds', async () => {
   const { codeAt } = await pastWorld();
   const times = [new Date(), 1_800_000_000, Number.NaN].map((timestampMs) => ({ timestampMs }));
   const both = { version: 0, timestampMs: 0 };
-  for (const asOf of [...times, both, 3, null, {}, { version: undefined }, { offset: 1 }])
+  const versions = [undefined, Number.MAX_SAFE_INTEGER].map((version) => ({ version }));
+  for (const asOf of [...times, ...versions, both, 3, null, {}, { offset: 1 }])
     expect(await codeAt(asOf), JSON.stringify(asOf)).toBe('INVALID_ARGUMENT');
 });

@@ -1,3 +1,4 @@
+import { CorruptError } from '../codec/reader.ts';
 import type { BatchView } from './batch-view.ts';
 import { RecordCursor, recordsOf, zigZag } from './record-cursor.ts';
 
@@ -13,24 +14,35 @@ export interface RecordTimes {
 /** The most bytes to which a batch may decompress. Readers read that much; a broker may take less. */
 export const MAX_DECOMPRESSED_BYTES: number = 128 * 1024 * 1024;
 
+/** About the memory of a decoded header, which may take two bytes in a batch. */
+const HEADER_BYTES = 128;
+
+export class TooManyHeadersError extends CorruptError {
+  override readonly name = 'TooManyHeadersError';
+}
+
 /**
  * Reads the times from the records themselves, because the header has only what the producer
  * claims. It reads every record, so a batch that passes can be read by consumers too. Throws
- * `CorruptError`, and `DecompressedTooLargeError` for too much content.
+ * `CorruptError`, and its subclasses for too much content or too many headers.
+ *
+ * @param maxBytes for a new batch, the most that its content and its decoded headers may each take
  */
-export function readRecordTimes(
-  batch: BatchView,
-  maxBytes: number = MAX_DECOMPRESSED_BYTES,
-): RecordTimes {
-  const records = recordsOf(batch, maxBytes);
-  return walkPlain(batch, records) ?? walkAny(new RecordCursor(batch, { records }));
+export function readRecordTimes(batch: BatchView, maxBytes?: number): RecordTimes {
+  const records = recordsOf(batch, maxBytes ?? MAX_DECOMPRESSED_BYTES);
+  const maxHeaders = Math.floor((maxBytes ?? Infinity) / HEADER_BYTES);
+  return walkPlain(batch, records) ?? walkAny(new RecordCursor(batch, { records }), maxHeaders);
 }
 
-function walkAny(cursor: RecordCursor): RecordTimes {
+function walkAny(cursor: RecordCursor, maxHeaders: number): RecordTimes {
+  let headers = 0;
   let earliestMs = Infinity;
   let latestMs = -1;
   while (cursor.advance()) {
-    const { timestamp } = cursor;
+    const { timestamp, headerCount } = cursor;
+    headers += headerCount;
+    if (headers > maxHeaders)
+      throw new TooManyHeadersError(`the batch has more than the ${maxHeaders} headers allowed`);
     if (timestamp !== -1 && timestamp < earliestMs) earliestMs = timestamp;
     if (timestamp > latestMs) latestMs = timestamp;
   }

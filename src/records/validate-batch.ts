@@ -5,12 +5,12 @@ import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { Refusal } from '../model/refusal.ts';
 import { BatchAttribute, BatchField, BatchView, UnsupportedMagicError } from './batch-view.ts';
 import { refuseRecords } from './invalid-records.ts';
-import { type RecordTimes, readRecordTimes } from './record-times.ts';
+import { type RecordTimes, readRecordTimes, TooManyHeadersError } from './record-times.ts';
 
 export interface ClientBatchLimits {
   /** The largest size of a whole batch (`max.message.bytes`). */
   readonly maxBatchBytes: number;
-  /** The largest size of its records after decompression, if that is less than readers read. */
+  /** Limits its decompressed size and its headers. Without it, all that readers read is taken. */
   readonly maxDecompressedBytes?: number | undefined;
   /**
    * The earliest and latest time that a producer may give: now minus
@@ -132,7 +132,7 @@ function checkRecords(batch: BatchView, limits: ClientBatchLimits): Refusal | nu
   try {
     times = readRecordTimes(batch, limits.maxDecompressedBytes);
   } catch (error) {
-    if (error instanceof DecompressedTooLargeError) {
+    if (error instanceof DecompressedTooLargeError || error instanceof TooManyHeadersError) {
       const detail = `${error.message} (log.decompressed.max.bytes); send smaller batches`;
       return refuse(Errors.MESSAGE_TOO_LARGE, detail);
     }

@@ -60,6 +60,20 @@ describe('what a broker takes from clients', () => {
     expect(refusal(unchanged, { compression })).toBeUndefined();
   });
 
+  test('only as many headers in a batch as a reader has memory for, but all of a copy', () => {
+    const builder = new BatchBuilder({ compression: Compression.gzip });
+    const headers = Array(500).fill({ key: '', value: null });
+    for (const _ of [1, 2]) builder.append({ key: null, value: null, headers, timestampMs: NOW });
+    const batch = new BatchView(builder.build(), 0);
+    const check = (maxDecompressedBytes) =>
+      checkClientBatch(batch, { ...LIMITS, maxDecompressedBytes });
+    expect([check(128_000), check(undefined)]).toEqual([null, null]);
+    expect(check(127_999)).toMatchObject({
+      error: { name: 'MESSAGE_TOO_LARGE' },
+      detail: expect.stringContaining('more than the 999 headers'),
+    });
+  });
+
   test('an idempotent batch, also at the last sequence', () => {
     const producer = { id: 1, epoch: 0, baseSequence: 2 ** 31 - 1 };
     expect(refusal(unchanged, { producer })).toBeUndefined();

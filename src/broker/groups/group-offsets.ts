@@ -30,6 +30,7 @@ import {
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { isMirror } from '../../model/projection-mirror.ts';
 import type { StateAccount } from '../../model/state-account.ts';
 import { STATE_STEPS } from '../../model/state-steps.ts';
 import type { TransactionMarker } from '../../records/control-batch.ts';
@@ -255,6 +256,8 @@ export class GroupOffsets {
 
   #checkCommit(groupId: string, request: CommitRequest): ProtocolError {
     const { memberId, generation, offsets } = request;
+    // A rewind moves the checkpoint of a projection while its instances run.
+    if (memberId === '' && isMirror(groupId, offsets)) return Errors.NONE;
     const modern = this.#runtime.latest.modern.get(groupId);
     if (modern !== undefined) {
       const image = this.#deps.image();

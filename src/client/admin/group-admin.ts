@@ -26,7 +26,7 @@ import { errorOfMessage, VarveError } from '../errors.ts';
 import { text } from '../options.ts';
 import type { TopicQueries } from './admin-calls.ts';
 import { offsetsOf, placesOf } from './positions.ts';
-import { checkNoProjection } from './projection-groups.ts';
+import { checkNoProjection, isAsProjection } from './projection-groups.ts';
 
 /** The group calls of `Admin`. Each goes to the group's current coordinator. */
 export class GroupAdmin {
@@ -139,8 +139,9 @@ export class GroupAdmin {
   ): Promise<Outcome<ResetOffset>[]> {
     for (const { to } of resets) startPosition(to, 'to');
     const { members, offsets } = await this.#describeIfThere(groupId, options);
-    checkNoProjection(groupId, offsets, options);
-    if (members.length > 0) {
+    const isOwn = isAsProjection(options);
+    if (!isOwn) checkNoProjection(groupId, offsets);
+    if (!isOwn && members.length > 0) {
       const detail = `group ${JSON.stringify(groupId)} has members, which would go on from where they are; stop them first`;
       throw new VarveError('NON_EMPTY_GROUP', detail);
     }

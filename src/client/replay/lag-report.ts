@@ -1,8 +1,9 @@
 import type { Timer, Timers } from '../../env/ports.ts';
+import { PROJECTION_MARK } from '../../model/projection-mirror.ts';
 import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
 import { BRIEFLY, orNothing } from '../admin/briefly.ts';
 import { outcomesOf } from '../admin/failed-items.ts';
-import { AS_PROJECTION, PROJECTION_MARK } from '../admin/projection-groups.ts';
+import { AS_PROJECTION } from '../admin/projection-groups.ts';
 import type { Admin } from '../api/admin.ts';
 import type { RecordPlace } from '../api/records.ts';
 import type { Checkpoint } from '../api/replay.ts';
@@ -97,15 +98,17 @@ export async function reportUnread(
   await outcomesOf(admin.resetGroupOffsets(group, resets, { ...call, ...AS_PROJECTION }));
 }
 
-/** Shows the lag after a rewind while no instance runs. A deleted group stays deleted. */
+/**
+ * Shows a rewind in the group's lag and events. It does not leave that to the members, which may be
+ * dead. A deleted group stays deleted.
+ */
 export async function reportRewind(
   admin: Admin,
   group: string,
   positions: readonly RecordPlace[],
 ): Promise<void> {
   const described = await orNothing(admin.describeGroup(group, BRIEFLY));
-  if (!described?.partitions.some(({ offset }) => offset >= 0) || described.members.length > 0)
-    return;
+  if (!described?.partitions.some(({ offset }) => offset >= 0)) return;
   const resets = positions.map(({ topic, partition, offset }) => ({
     topic,
     partition,

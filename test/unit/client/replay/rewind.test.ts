@@ -129,6 +129,17 @@ test('the group shows the lag of a rewind while no instance runs', async () => {
   expect(partitions.map(({ lag }) => lag)).toEqual([1, 1]);
 });
 
+test('the group shows a rewind and its lag while its members write nothing', async () => {
+  const { active, standby, admin, rewind, run, pass, good } = await afterIncident();
+  await pass(2_000);
+  for (const { gate } of [standby, active]) gate.stepsLeft = 0;
+  await run(rewind(good.time));
+  const group = await run(admin.describeGroup('ledger.projection', { withEvents: true }));
+  expect(group.members).toHaveLength(2);
+  expect(group.partitions.map(({ lag }) => lag)).toEqual([1, 1]);
+  expect(group.history.events.map(({ kind }) => kind)).toContain('offsets-reset');
+});
+
 test('older records behind the position, transactions and a new partition count once', async () => {
   const world = await afterIncident();
   const { active, admin, client, rewind, send, run, pass, good, values, db } = world;

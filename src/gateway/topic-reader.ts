@@ -164,10 +164,16 @@ export class TopicReader implements Session {
       },
       (error: unknown) => over.signal.aborted || this.end(error),
     );
-    const records = await this.#poll(call, limit, TIMEOUT_MS, () => isAtEnd()).finally(() =>
-      over.abort(),
-    );
-    if (records !== undefined) return records;
+    try {
+      // Passing over records of other times is progress, too, and a repeat would begin anew.
+      for (let before = ''; before !== this.offsets.join();) {
+        before = this.offsets.join();
+        const records = await this.#poll(call, limit, TIMEOUT_MS, () => isAtEnd());
+        if (records !== undefined) return records;
+      }
+    } finally {
+      over.abort();
+    }
     throw new ApiError(
       Errors.REQUEST_TIMED_OUT,
       'the next records have not come in time; a leader or the bucket of old records is out of reach, or the caller is over its quota',

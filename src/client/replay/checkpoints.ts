@@ -29,7 +29,12 @@ export function timeOrCheckpoint(
   name: string,
   given: unknown,
 ): { readonly timestampMs: number } | Checkpoint {
-  if (isCheckpoint(given) && checkpointsOf(given).every(isWellFormed)) return given;
+  if (isCheckpoint(given) && checkpointsOf(given).every(isWellFormed)) {
+    if (given.untilTimestampMs === undefined) return given;
+    throw argumentError(
+      `the checkpoint in \`${name}\` has passed over later records, so its offsets are not those of its time; give {timestampMs: ${given.untilTimestampMs}} instead`,
+    );
+  }
   const { timestampMs } = Object(given);
   if (timestampMs !== undefined) return startPosition({ timestampMs }) as { timestampMs: number };
   throw argumentError(

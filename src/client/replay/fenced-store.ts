@@ -88,11 +88,7 @@ export class FencedStore<Tx> {
       if (store.lock !== undefined)
         from = storedOf(await orUnreachable(() => store.lock!(tx, this.#name)), 'lock');
       const next = JSON.stringify(decide(from!));
-      const isSet = await this.#compareAndSet(tx, from!.text, next).catch((error: unknown) => {
-        // At stricter isolation levels a conflict is an error.
-        throw this.isTransient(error) ? new Fenced(error) : error;
-      });
-      if (!isSet) throw new Fenced();
+      if (!(await this.#compareAndSet(tx, from!.text, next))) throw new Fenced();
       await work(tx);
     });
   }

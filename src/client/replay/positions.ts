@@ -1,8 +1,11 @@
 import type { TopicPartition } from '../../model/ids.ts';
 import type { Admin } from '../api/admin.ts';
+import type { OffsetSpec, PartitionOffset } from '../api/admin-records.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { ProjectionPosition } from '../api/projection.ts';
 import type { RecordPlace } from '../api/records.ts';
+
+type ListOptions = Parameters<Admin['listOffsets']>[1];
 
 /** All partitions of the topics, also those that no reader has noticed yet. */
 export async function partitionsOf(
@@ -18,19 +21,29 @@ export async function partitionsOf(
   );
 }
 
+/** Like `listOffsets`, but rejects if any partition has failed. */
+export async function offsetsAt(
+  admin: Admin,
+  places: readonly (TopicPartition & { readonly countFrom?: number })[],
+  at: OffsetSpec,
+  options: ListOptions,
+): Promise<PartitionOffset[]> {
+  const asked = places.map((place) => ({ ...place, at }));
+  const answers = await admin.listOffsets(asked, options);
+  for (const { error } of answers) if (error !== undefined) throw error;
+  return answers;
+}
+
 /** Asks the leaders how many records follow these offsets. */
 export async function withLag(
   admin: Admin,
   places: readonly RecordPlace[],
-  options: Parameters<Admin['listOffsets']>[1],
+  options: ListOptions,
 ): Promise<ProjectionPosition[]> {
-  const ends = await admin.listOffsets(
-    places.map(({ offset, ...place }) => ({ ...place, at: 'latest', countFrom: offset })),
-    options,
-  );
+  const counted = places.map(({ offset, ...place }) => ({ ...place, countFrom: offset }));
+  const ends = await offsetsAt(admin, counted, 'latest', options);
   return places.map((place, at) => {
-    const { error, offset: endOffset, recordCount } = ends[at]!;
-    if (error !== undefined) throw error;
+    const { offset: endOffset, recordCount } = ends[at]!;
     return { ...place, endOffset, lag: recordCount ?? Math.max(0, endOffset - place.offset) };
   });
 }

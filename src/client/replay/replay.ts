@@ -19,6 +19,7 @@ import { oneOf, topicName } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import type { ClientLogger } from '../warnings.ts';
 import { checkOrigin, isCheckpoint } from './checkpoints.ts';
+import { offsetsAt } from './positions.ts';
 import { checkpointIn, ReplayRange } from './replay-range.ts';
 import { TombstoneWatch } from './tombstone-watch.ts';
 
@@ -416,20 +417,14 @@ export class Replay<K, V> implements api.Replay<K, V> {
     return told.map((each, at) => (isConfirmed(at) ? confirmed[at]! : each).offset);
   }
 
-  async #ask(
+  #ask(
     topic: string,
     at: OffsetSpec,
     indexes: readonly number[],
     isolation: 'read_uncommitted' | 'read_committed' = this.#isolation,
   ): Promise<PartitionOffset[]> {
-    const asked = indexes.map((partition) => ({ topic, partition, at }));
-    const responses = await this.#deps.admin.listOffsets(asked, {
-      ...this.#callOptions,
-      isolation,
-    });
-    const failed = responses.find(({ error }) => error !== undefined);
-    if (failed !== undefined) throw failed.error;
-    return responses;
+    const places = indexes.map((partition) => ({ topic, partition }));
+    return offsetsAt(this.#deps.admin, places, at, { ...this.#callOptions, isolation });
   }
 
   /** A start at a time needs all records from then on. */

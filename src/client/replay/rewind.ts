@@ -12,6 +12,7 @@ import { milliseconds, onlyKnown, text } from '../options.ts';
 import { checkOrigin, checkpointsOf, isCheckpoint, timeOrCheckpoint } from './checkpoints.ts';
 import { Fenced, FencedStore, type Stored, Unreachable } from './fenced-store.ts';
 import { reportRewind } from './lag-report.ts';
+import { offsetsAt, partitionsOf } from './positions.ts';
 import { cannotRewind, planRewind, type RewindPlan, type RewindTarget } from './rewind-plan.ts';
 
 type Deps = Pick<ConsumerDeps, 'metadata' | 'offsets' | 'requestTimeoutMs'> & {
@@ -19,8 +20,6 @@ type Deps = Pick<ConsumerDeps, 'metadata' | 'offsets' | 'requestTimeoutMs'> & {
 };
 
 const names = { name: true, store: true, to: true, undo: true, signal: true, timeoutMs: true };
-/** A later time is no difference between clocks, but probably of another time zone. */
-const MAX_AHEAD_MS = 60_000;
 const RETRY_MS = 10;
 const STARVED =
   'the checkpoint is locked or keeps changing, and nothing was rewound; give the store a `lock`, or stop the instances first';
@@ -39,59 +38,60 @@ export async function rewindProjection<Tx>(
   onlyKnown('`rewindProjection`', options, names);
   const name = text('name', options.name);
   const to = timeOrCheckpoint('to', options.to);
-  if (!isCheckpoint(to) && to.timestampMs > env.clock.wallMs() + MAX_AHEAD_MS)
-    throw argumentError('the time of `to` is in the future, so nothing would be rewound');
   if (typeof options.undo !== 'function')
     throw argumentError('option `undo` must be a function that takes back the rows');
   const timeoutMs = milliseconds('timeoutMs', options.timeoutMs ?? deps.requestTimeoutMs, 1);
   const store = new FencedStore(options.store, name, timeoutMs);
   const call = { timeoutMs, ...(options.signal && { signal: options.signal }) };
   const deadline = new Deadline(`the rewind of ${name}`, timeoutMs, env.timers, options.signal);
+  let targets: RewindTarget[] | undefined;
 
-  const load = async (): Promise<Checkpoint> => checkpointIn(await store.load(), name);
-  const lookUp = async (): Promise<RewindTarget[]> => targetsOf(await load(), to, deps, call);
-
-  async function attempt(targets: RewindTarget[]): Promise<RewindPlan> {
+  /** Undefined to try again. */
+  async function attempt(): Promise<RewindPlan | undefined> {
+    targets ??= await deadline.race(
+      store.load().then((stored) => targetsOf(checkpointIn(stored, name), to, deps, call)),
+    );
+    deadline.advice = STARVED;
     let plan: RewindPlan | undefined;
+    let hasBegun = false;
     const begun = Promise.withResolvers<void>();
     const decide = (stored: Stored): Checkpoint => {
-      plan = planRewind(checkpointIn(stored, name), targets);
-      if (plan === undefined) throw new Outdated();
-      return plan.checkpoint;
+      plan = planRewind(checkpointIn(stored, name), targets!);
+      if (plan !== undefined) return plan.checkpoint;
+      // The projection has got another topic or partition since the look-up.
+      targets = undefined;
+      throw new Fenced();
     };
     const undo = async (tx: Tx): Promise<void> => {
       // A transaction that gets its lock after the caller has given up must not commit.
       deadline.check();
+      hasBegun = true;
       begun.resolve();
       await options.undo(structuredClone(plan!.positions), tx);
     };
-    const changing = runCommitting(() => store.change(decide, undo));
+    const changing = runCommitting(() => store.change(decide, undo)).then(
+      () => plan,
+      (error: unknown) => {
+        // In SQLite, and at stricter isolation levels, a busy instance causes an error.
+        if (error instanceof Fenced || (!hasBegun && store.isTransient(error))) return undefined;
+        throw error;
+      },
+    );
     await deadline.race(Promise.race([begun.promise, changing]));
-    await changing;
-    return plan!;
+    return await changing;
   }
 
   try {
-    for (let targets: RewindTarget[] | undefined; ; await deadline.pause(RETRY_MS)) {
-      targets ??= await deadline.race(lookUp());
-      deadline.advice = STARVED;
-      const plan = await attempt(targets).catch((error: unknown) => {
-        if (error instanceof Outdated) targets = undefined;
-        else if (!(error instanceof Fenced)) throw error;
-      });
-      if (plan === undefined) continue;
-      await reportRewind(deps.admin, `${name}.projection`, plan.positions);
-      return plan.positions;
-    }
+    let plan = await attempt();
+    for (; plan === undefined; plan = await attempt()) await deadline.pause(RETRY_MS);
+    await reportRewind(deps.admin, `${name}.projection`, plan.positions);
+    return plan.positions;
   } catch (error) {
     throw error instanceof Unreachable ? error.cause : error;
   } finally {
     deadline.dispose();
   }
 }
-
-/** The projection has got another topic or partition since the look-up. */
-class Outdated extends Error {}
 
 function checkpointIn({ checkpoint }: Stored, name: string): Checkpoint {
   if (checkpoint !== undefined) return checkpoint;
@@ -112,12 +112,6 @@ async function targetsOf(
   if (foreign !== undefined)
     throw argumentError(`\`to\` belongs to ${foreign.topic}, which the projection does not read`);
 
-  const ask = async (queries: Parameters<Admin['listOffsets']>[0]) => {
-    const answers = await admin.listOffsets(queries, call);
-    for (const { error } of answers) if (error !== undefined) throw error;
-    return answers;
-  };
-
   async function targetOf(one: Checkpoint): Promise<RewindTarget> {
     const { topic, topicId } = one;
     const wanted = given.find((each) => each.topic === topic);
@@ -129,14 +123,22 @@ async function targetsOf(
     const offsets = isCheckpoint(to)
       ? places.map(({ partition }) => wanted?.offsets[partition] ?? 0)
       : await lookup.find(places, to, { ...call, readCommitted: false });
-    if (!isCheckpoint(to)) {
-      const answers = await ask(places.map((place) => ({ ...place, at: to })));
-      const lacking = answers.find(({ isIncomplete }) => isIncomplete);
-      if (lacking !== undefined) throw cannotRewind(deletedSince(lacking));
-    }
-    const firsts = await ask(places.map((place) => ({ ...place, at: 'earliest' })));
+    const firsts = await offsetsAt(admin, places, 'earliest', call);
     return { topic, topicId, isStore: described.keyIndex === 'events', offsets, firsts, growths };
   }
 
-  return await Promise.all(topics.map(targetOf));
+  const targets = await Promise.all(topics.map(targetOf));
+  if (isCheckpoint(to)) return targets;
+  const all = await partitionsOf(
+    admin,
+    topics.map(({ topic }) => topic),
+    call,
+  );
+  const found = await offsetsAt(admin, all, to, call);
+  const lacking = found.find(({ isIncomplete }) => isIncomplete);
+  if (lacking !== undefined) throw cannotRewind(deletedSince(lacking));
+  if (found.some(({ offset }) => offset >= 0)) return targets;
+  throw argumentError(
+    `no record has a timestamp of ${to.timestampMs} or later, so nothing would be rewound; check the time zone, and whether the producers set their own timestamps`,
+  );
 }

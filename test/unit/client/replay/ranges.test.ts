@@ -65,6 +65,7 @@ test('a checkpoint that has passed over later records goes on only until its tim
   expect(await values(replay)).toEqual([1, 2]);
   for (const until of [undefined, 'end', at(6)])
     expect(() => open({ from: replay.checkpoint(), until })).toThrow('has passed over');
+  expect(() => open({ until: replay.checkpoint() })).toThrow('has passed over');
 });
 
 test('an offset that one partition lacks fails before the first record', async () => {
@@ -134,6 +135,22 @@ test('`Read` finds a record behind many of other times, although its calls are c
     await pass(100);
   }
   expect([outcomes[0], outcomes.at(-1)]).toEqual([undefined, 40]);
+});
+
+test('`Read` does not time out while it passes over records of other times', async () => {
+  const { root, ask, run, env, at } = await rangeWorld();
+  const producer = root.producer();
+  const send = (ms) => run(producer.send({ topic: 't', value: 'x'.repeat(200_000), ...at(ms) }));
+  for (let count = 0; count < 40; count++) await send(9);
+  await send(1);
+  // The leader takes two seconds to find each next part, as from a bucket.
+  const { onFetched } = FetchQueue.prototype;
+  using _ = vi.spyOn(FetchQueue.prototype, 'onFetched').mockImplementation(function (...args) {
+    if (args[1].announcedBytes) env.timers.after(2_000, () => onFetched.apply(this, args));
+    else onFetched.apply(this, args);
+  });
+  const { records } = await ask('read', { untilTimestampMs: at(2).timestampMs });
+  expect(records.map(({ offset }) => offset)).toEqual([40]);
 });
 
 test('a projection in memory tells its position and lag, also while `apply` hangs', async () => {

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { planRewind } from '../../../../src/client/replay/rewind-plan.ts';
 import { delay } from '../../../../src/env/abortable.ts';
 import { anotherClient } from '../../../support/client-world.ts';
@@ -216,12 +216,41 @@ test('a rewind that has timed out does not commit when it gets the lock', async 
   expect([code, db.rows]).toEqual(['REQUEST_TIMED_OUT', before]);
 });
 
+test('a rewind does not report success if the wrong rows are from records of older times', async () => {
+  const { start, send, rewind, run, failure, release, now } = await ledgerWorld();
+  const { projection } = await start();
+  const to = { timestampMs: now() };
+  release.isBad = true;
+  await run(projection.reached(await send({ timestampMs: to.timestampMs - 3_600_000 })));
+  expect((await failure(rewind(to))).message).toContain('no record has');
+});
+
+test.each([
+  ['transaction', { code: 'SQLITE_BUSY' }],
+  ['lock', { code: '40001' }],
+  ['compareAndSet', { code: '40001' }],
+])('a rewind tries again if `%s` meets a busy instance', async (method, fields) => {
+  const { rewind, run, db, good, values } = await afterIncident();
+  const store = { ...db.store, lock: (tx) => db.lock(tx) };
+  vi.spyOn(store, method).mockRejectedValueOnce(Object.assign(new Error('busy'), fields));
+  await run(rewind(good.time, { store }));
+  expect(values()).toEqual([0, 1]);
+});
+
+test('a rewind does not repeat a commit that is in doubt', async () => {
+  const { rewind, failure, db, good } = await afterIncident();
+  const lost = Object.assign(new Error('lost'), { code: '08006' });
+  const transaction = (...args) => db.store.transaction(...args).then(() => Promise.reject(lost));
+  expect(await failure(rewind(good.time, { store: { ...db.store, transaction } }))).toBe(lost);
+});
+
 test('mistakes are refused', async () => {
   const { rewind, failure, now, good } = await afterIncident();
   for (const [text, ...args] of [
     ['has no checkpoint', good.time, { store: new MemoryDatabase().store }],
     ['`undo`', good.time, { undo: undefined }],
-    ['in the future', { timestampMs: now() + 3_600_000 }],
+    ['no record has', { timestampMs: now() + 3_600_000 }],
+    ['passed over', { ...good.checkpoint, untilTimestampMs: now() }],
     ['{timestampMs} or a checkpoint', new Date()],
     ['{timestampMs} or a checkpoint', { ...good.checkpoint, offsets: [-1] }],
     ['does not read', { ...good.checkpoint, topic: 'e' }],

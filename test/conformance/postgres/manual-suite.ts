@@ -123,15 +123,20 @@ export const postgresSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
     },
 
     "the guide's script repairs the rows since a time": async ({ node, wallets, pool, broker }) => {
+      const pay = (account) => wallets.append(account, [{ amount: 5 }], { expected: 'any' });
+      await pay('ida');
+      await node('balances.ts');
       const since = new Date().toISOString();
-      for (const account of ['ann', 'eve'])
-        await wallets.append(account, [{ amount: 5 }], { expected: 'any' });
+      // Bob was erased before that time, and Ida is after it.
+      for (const account of ['ann', 'eve', 'bob', 'ida']) await pay(account);
+      await wallets.erase('ida');
+      await pay('ida');
       const right = await node('balances.ts');
       await pool.query('UPDATE balances SET balance = balance + 1000');
       await node('rewind.ts', since);
       const line = example('src/manual/guides/repair-a-read-model.md', '4. Watch it catch up');
       const args = [...line.trim().split(' ').slice(1), '--json', '--brokers', broker.address];
-      strictEqual(JSON.parse((await command(args)).stdout).partitions[0].lag, 2);
+      strictEqual(JSON.parse((await command(args)).stdout).partitions[0].lag, 6);
       strictEqual(await node('balances.ts'), right);
     },
 

@@ -105,6 +105,27 @@ test.each([0, 1, 2, 3])('an instance that hangs at step %i of a write is fenced'
   expect(values()).toEqual([0, 1, 2, 3, 4]);
 });
 
+test.each([0, 1, 2, 3])('three rewinds beside a takeover at step %i', async (steps) => {
+  const { active, rewind, send, run, pass, env, db, good, values } = await afterIncident();
+  const slow = db.storeOf(() => delay(1 + steps, env.timers));
+  active.gate.stepsLeft = steps;
+  await send();
+  void active.projection.close();
+  const rewinds = [
+    rewind(good.time, { store: slow }),
+    rewind(
+      { timestampMs: good.time.timestampMs - 60_000 },
+      { store: { ...slow, lock: db.lock.bind(db) } },
+    ),
+    rewind(good.checkpoint),
+  ];
+  for (const _ of [5, 6, 7]) await send();
+  active.gate.wake();
+  await run(Promise.all(rewinds));
+  await pass(10_000);
+  expect(values()).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
+});
+
 test('a failed `undo` changes nothing, and a repeat never moves forward', async () => {
   const { active, standby, start, rewind, run, failure, db, good, values } = await afterIncident();
   for (const { projection } of [standby, active]) await run(projection.close());

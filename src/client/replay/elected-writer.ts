@@ -359,7 +359,7 @@ export class ElectedWriter {
         mustClear = true;
       }
     }
-    if (!term.aborted) throw new Fenced(new Error('it has gone back, as after a rewind'));
+    if (!term.aborted) throw new Fenced();
   }
 
   #reached(checkpoint: Checkpoint | undefined): void {

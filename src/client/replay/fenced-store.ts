@@ -3,12 +3,14 @@ import type { Checkpoint } from '../api/replay.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { isOutage, isTransientDatabaseError } from './transient-errors.ts';
 
-/** Another instance has changed the checkpoint. */
+/** Another instance, or a rewind, has changed the checkpoint. */
 export class Fenced extends Error {
   /** @param cause what the transaction has failed with */
   constructor(cause?: unknown) {
     const why = cause instanceof Error ? ` (${cause.message})` : '';
-    super(`the stored checkpoint is not the one that this instance has seen last${why}`);
+    super(
+      `the stored checkpoint is not the one that this instance has seen last, as after a takeover or a rewind${why}`,
+    );
   }
 }
 

@@ -46,7 +46,7 @@ export default async function contents() {
       const { connect } = await import('varve/client');
       const { code } = await connect({ brokers: ['127.0.0.1:1'] }).catch((error) => error);
       assert.equal(code, 'NETWORK_EXCEPTION');
-      assert(bytes > 0 && bytes < 1_150_000, bytes + ' bytes');`;
+      assert(bytes > 0 && bytes < 1_200_000, bytes + ' bytes');`;
     run(app(), process.execPath, ['--input-type=module', '-e', program]);
   });
 

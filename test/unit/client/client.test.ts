@@ -139,9 +139,15 @@ test('closing with a signal does not wait for what cannot be delivered', async (
   expect(elapsedMs()).toBeLessThan(1000);
 });
 
-test('a producer that was closed is not kept', async () => {
+test('a producer or consumer that was closed is not kept', async () => {
   const { client, run } = await clientWorld();
-  await run(client.producer().close());
-  await run(client.consumer({ topics: ['x'] }).close());
+  await run(client.admin().createTopic({ name: 'kept', partitionCount: 1 }));
+  const [closed, open] = [client.producer(), client.producer()];
+  for (const producer of [closed, open]) await run(producer.send({ topic: 'kept', value: 'x' }));
+  const parts = [closed, client.consumer({ topics: ['kept'] }), open];
+  for (const part of parts.slice(0, 2)) await run(part.close());
+  // The client closes all that it keeps.
+  const closes = parts.map((part) => vi.spyOn(part, 'close'));
   await run(client.close());
+  expect(closes.map(({ mock }) => mock.calls.length)).toEqual([0, 0, 1]);
 });

@@ -1,9 +1,14 @@
+import { isDeepStrictEqual } from 'node:util';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { IndexMismatchError } from '../../../../src/log/disk/disk-health.ts';
+import type { SegmentIndexes } from '../../../../src/log/format/segment-indexes.ts';
 import {
   loadIndexes,
   rebuildIndexes,
   saveIndexes,
 } from '../../../../src/log/segment/index-files.ts';
+import { ReadEnds } from '../../../../src/log/segment/read-ends.ts';
+import { readSegment } from '../../../../src/log/segment/segment-read.ts';
 import { offset } from '../../../../src/model/ids.ts';
 import { flip, INTERVAL_BYTES, type WrittenSegment, writeSegment } from '../segment-world.ts';
 
@@ -20,6 +25,26 @@ async function damage(suffix: '.index' | '.timeindex', position: number): Promis
   const file = await written.files.open(written.segment.path(suffix), 'write');
   await flip(file, position);
   await file.close();
+}
+
+/** The offsets at which a read neither gives their batch, nor says that the index is wrong. */
+async function misreadBy(indexes: SegmentIndexes): Promise<number[]> {
+  const { file, segment, batches } = written;
+  const misread: number[] = [];
+  for (let at = segment.baseOffset; at < segment.endOffset; at++) {
+    const range = { from: offset(at), maxBytes: 1, endOffset: segment.endOffset };
+    const isRight = await readSegment(
+      { file, indexes, ends: new ReadEnds() },
+      segment,
+      range,
+      null,
+    ).then(
+      (read) => isDeepStrictEqual(read.batches, [batches[(at - segment.baseOffset) >> 1]]),
+      (error) => error instanceof IndexMismatchError,
+    );
+    if (!isRight) misread.push(at);
+  }
+  return misread;
 }
 
 describe('index files', () => {
@@ -90,23 +115,29 @@ describe('index files', () => {
     expect(entries.every((position) => positions.includes(position))).toBe(true);
   });
 
-  it('are made anew if any bit of them has flipped, or say the same as before', async () => {
+  it('are made anew if a bit has flipped, or else lead no read to a wrong batch', async () => {
     const whole = bytesOf({ indexes: written.segment.indexes! });
-    for (const [suffix, [content]] of [
-      ['.index', bytesOf({ indexes: written.segment.indexes! })],
-      ['.timeindex', bytesOf({ indexes: written.segment.indexes! }).slice(1)],
-    ] as const) {
-      for (let bit = 0; bit < content!.length * 8; bit++) {
-        const file = await written.files.open(written.segment.path(suffix), 'write');
-        const harmed = content!.slice();
+    written.segment.indexes = null;
+    // A flip in these bytes leaves the range of the segment, or hits the entry that a load proves.
+    const mustBeSeen = {
+      '.index': (byte: number) => byte % 4 < 2 || byte >= whole[0]!.length - 8,
+      '.timeindex': (byte: number) => [0, 8, 9, 10].includes(byte % 12),
+    };
+    for (const [at, suffix] of (['.index', '.timeindex'] as const).entries()) {
+      const file = await written.files.open(written.segment.path(suffix), 'write');
+      for (let bit = 0; bit < whole[at]!.length * 8; bit++) {
+        const harmed = whole[at]!.slice();
         harmed[bit >> 3]! ^= 1 << (bit & 7);
         await file.write(0, [harmed]);
         const loaded = await load();
+        const where = `${suffix} ${bit}`;
+        if (mustBeSeen[suffix](bit >> 3)) expect(loaded.problem, where).not.toBe(null);
+        if (loaded.problem !== null) expect(bytesOf(loaded), where).toEqual(whole);
         // Entries between the ends are proved when they are used.
-        if (loaded.problem !== null) expect(bytesOf(loaded), `${suffix} ${bit}`).toEqual(whole);
-        await file.write(0, [content!]);
-        await file.close();
+        else expect(await misreadBy(loaded.indexes), where).toEqual([]);
       }
+      await file.write(0, [whole[at]!]);
+      await file.close();
     }
   });
 

@@ -152,6 +152,8 @@ test('SIGHUP reloads the certificates of a node that still waits for its peers',
   await until('node 3 is refused', async () => /certificate/.test(cluster.node(3).log));
   await cluster.reload(3);
   await started;
+  await using client = await cluster.connect();
+  await expect.poll(async () => (await client.admin().checkHealth()).problems).toEqual([]);
 });
 
 test.each(['grpc', 'kafka'])(

@@ -16,7 +16,9 @@ const idsIn = (text: string) => Array.from(text.matchAll(/--topic ([\w-]{22}) /g
 
 test('every uploaded record comes back from the bucket of a lost cluster', async () => {
   using folder = new TemporaryFolder();
-  await bucketDrill({ variables: {}, store: new FolderStore(folder.path, new NodeRandom()) });
+  const store = new FolderStore(folder.path, new NodeRandom());
+  // Conformance shares the drill, so it compares the records with node:assert.
+  await expect(bucketDrill({ variables: {}, store })).resolves.toBeUndefined();
 });
 
 test.for(['killed', 'cluster'])('a bucket of level 6 (%s) is restored', async (name) => {

@@ -111,7 +111,8 @@ test('a broker that npm has started ends when npm is told to', async () => {
   shell.kill('SIGTERM');
   // Comes when nobody holds the output any more, the broker included.
   await once(shell, 'close');
-  await broker.start();
+  // The data directory is free again.
+  await expect(broker.start()).resolves.toBeUndefined();
 });
 
 test('a local cluster of one node begins in a new folder, and goes on there', async () => {

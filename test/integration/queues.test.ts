@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { expect, test } from 'vitest';
+import { test } from 'vitest';
 import { headerText } from '../../src/client/main.ts';
 import { startBroker } from '../../src/testing/main.ts';
 
@@ -15,9 +15,9 @@ await client.queue('q').run(async ({ attempt }) => {
 `;
 
 // The kernel closes the socket of a dead process in order, unless it has unread bytes.
-test.concurrent.each(['process.exit(1)', "process.kill(process.pid, 'SIGKILL')"])(
+test.concurrent.for(['process.exit(1)', "process.kill(process.pid, 'SIGKILL')"])(
   'a job that ends each of its workers by %s becomes a dead letter',
-  async (death) => {
+  async (death, { expect }) => {
     await using broker = await startBroker();
     await using client = await broker.connect();
     await client.admin().createTopic({ name: 't' });

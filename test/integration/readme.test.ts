@@ -220,7 +220,9 @@ test('the TypeScript client sends, and reads that and what the commands sent', a
   expect(output.text).toMatch(/^\d \d hola$/m);
 });
 
-test.concurrent('a worker that is killed is followed by one that goes on, and nothing is skipped', async () => {
+test.concurrent('a worker that is killed is followed by one that goes on, and nothing is skipped', async ({
+  expect,
+}) => {
   await using client = await connect({ brokers: [broker.address] });
   const producer = client.producer({ value: 'string' });
   const send = (from: number, to: number) =>
@@ -250,7 +252,9 @@ test.concurrent('a worker that is killed is followed by one that goes on, and no
 
 // These run while the group waits for the session of the killed worker to end.
 
-test.concurrent('the programs of the page on event stores run in their order', async () => {
+test.concurrent('the programs of the page on event stores run in their order', async ({
+  expect,
+}) => {
   await run(example('src/manual/guides/event-store.md', 'Create the topics'));
   expect(await run(example('src/manual/guides/event-store.md', 'Append and read'))).toBe(
     "[ { key: 'ann', expected: 0, actual: 1 } ]\n0 { amount: 100 }\n1 { amount: -30 }\n",
@@ -288,13 +292,13 @@ test.concurrent('the programs of the page on event stores run in their order', a
   );
 });
 
-test.concurrent('the program that drops a duplicate', async () => {
+test.concurrent('the program that drops a duplicate', async ({ expect }) => {
   expect(await run(example('src/manual/guides/deduplicate.md', 'Drop duplicate sends'))).toBe(
     'false true true\n',
   );
 });
 
-test.concurrent('the programs of the page on queues run in their order', async () => {
+test.concurrent('the programs of the page on queues run in their order', async ({ expect }) => {
   await run(example('src/manual/guides/queues.md', 'Create a queue'));
   expect(await run(example('src/manual/guides/queues.md', 'Work on jobs'))).toBe(
     'Error: the mail server is busy\nmailed ann@example.com at attempt 2\n',
@@ -308,7 +312,7 @@ test.concurrent('the programs of the page on queues run in their order', async (
   );
 });
 
-test.concurrent('the programs that steer and limit jobs run', async () => {
+test.concurrent('the programs that steer and limit jobs run', async ({ expect }) => {
   expect(await run(example('src/manual/guides/steer-jobs.md', 'Inspect and manage jobs'))).toBe(
     `Error: the endpoint is down
 Error: the endpoint is gone
@@ -325,25 +329,27 @@ sent at attempt 2
   );
 });
 
-test.concurrent('the program of the page on requests runs', async () => {
+test.concurrent('the program of the page on requests runs', async ({ expect }) => {
   expect(await run(example('src/manual/guides/requests.md', 'Send a request'))).toBe(
     '2\nJOB_FAILED\n',
   );
 });
 
-test.concurrent('the program of the page on delayed delivery runs', async () => {
+test.concurrent('the program of the page on delayed delivery runs', async ({ expect }) => {
   expect(await run(example('src/manual/guides/schedules.md', 'Schedule, replace, cancel'))).toBe(
     'your cart waits\n',
   );
 });
 
-test.concurrent('the program that repeats a record runs', async () => {
+test.concurrent('the program that repeats a record runs', async ({ expect }) => {
   expect(await run(example('src/manual/guides/schedules.md', 'Repeat a record'))).toBe(
     "pulse true\n[ 'nightly' ]\n",
   );
 });
 
-test.concurrent('the programs on transactions run, and the pipeline stops at Ctrl-C', async () => {
+test.concurrent('the programs on transactions run, and the pipeline stops at Ctrl-C', async ({
+  expect,
+}) => {
   await using client = await connect({ brokers: [broker.address] });
   const resultOf = async (code: string, topic: string): Promise<string | null> => {
     const { child, errors, closed } = start(code);
@@ -365,7 +371,7 @@ test.concurrent('the programs on transactions run, and the pipeline stops at Ctr
   ).toBe('{"total":5}');
 });
 
-test.concurrent('the programs of the guides on records run in their order', async () => {
+test.concurrent('the programs of the guides on records run in their order', async ({ expect }) => {
   await run(example('src/manual/guides/connect.md', 'Connect to a cluster'));
   expect(await run(example('src/manual/guides/send.md', 'Send records'))).toMatch(/at offset 0\n$/);
   expect(await run(example('src/manual/guides/schemas.md', 'Validate records with a schema'))).toBe(
@@ -395,11 +401,13 @@ test.concurrent('the programs of the guides on records run in their order', asyn
   );
 });
 
-test.concurrent('the test of a three-day reminder passes', async () => {
+test.concurrent('the test of a three-day reminder passes', async ({ expect }) => {
   expect(await run(example('src/manual/guides/test.md', 'Skip time'))).toMatch(/pass 1\n/);
 });
 
-test.concurrent('the examples of tests pass, and leave nothing that keeps the process', async () => {
+test.concurrent('the examples of tests pass, and leave nothing that keeps the process', async ({
+  expect,
+}) => {
   expect(
     await run(example('src/manual/guides/test-a-race.md', 'Test a race of two commands')),
   ).toMatch(/pass 1\n/);
@@ -412,7 +420,7 @@ test.concurrent('the examples of tests pass, and leave nothing that keeps the pr
   );
 });
 
-test.concurrent('an entity is tested as given, when, then', async () => {
+test.concurrent('an entity is tested as given, when, then', async ({ expect }) => {
   const code = example(
     'src/manual/guides/from-kurrentdb-marten-and-emmett.md',
     'Test an entity: given, when, then',
@@ -420,13 +428,15 @@ test.concurrent('an entity is tested as given, when, then', async () => {
   expect(await run(code)).toMatch(/pass 2\n/);
 });
 
-test.concurrent('old events are read in the new shape', async () => {
+test.concurrent('old events are read in the new shape', async ({ expect }) => {
   expect(
     await run(example('src/manual/guides/evolve-events.md', 'Change the shape of an event')),
   ).toBe('1250 EUR\n300 CHF\n');
 });
 
-test.concurrent('the saga is exact when it is killed before and after each step', async () => {
+test.concurrent('the saga is exact when it is killed before and after each step', async ({
+  expect,
+}) => {
   const saga = example('src/manual/guides/sagas.md', 'Run a saga');
   const kill = "process.kill(process.pid, 'SIGKILL');";
   for (const line of ["await transfer({ id: 't-2'", "if (event?.type === 'debited')"])
@@ -461,7 +471,7 @@ test.concurrent('the saga is exact when it is killed before and after each step'
   ]);
 });
 
-test.concurrent('a test broker takes the file of varve apply', async () => {
+test.concurrent('a test broker takes the file of varve apply', async ({ expect }) => {
   writeFileSync(
     `${folder.path}/varve.yaml`,
     example('src/manual/guides/apply.md', 'Write the file'),

@@ -37,9 +37,9 @@ test('fake timers may come, jump and go while a broker runs', async () => {
   expect(await send()).toBe(2);
 });
 
-test.concurrent.each(['before', 'after'])(
+test.concurrent.for(['before', 'after'])(
   "a cluster works under node:test's fake timers from %s the import",
-  async (when) => {
+  async (when, { expect }) => {
     const { code, stdout } = await run(`
     import { mock } from 'node:test';
     if (${when === 'before'}) mock.timers.enable({ now: 5000 });
@@ -51,9 +51,9 @@ test.concurrent.each(['before', 'after'])(
   },
 );
 
-test.concurrent.each(['before', 'after'])(
+test.concurrent.for(['before', 'after'])(
   'the client alone works under node:test, with fakes from %s `connect`',
-  async (when) => {
+  async (when, { expect }) => {
     await using broker = await testing.startBroker({ topics: { t: 1 } });
     const { code, stdout } = await run(`
     import { mock } from 'node:test';
@@ -67,7 +67,9 @@ test.concurrent.each(['before', 'after'])(
   },
 );
 
-test.concurrent('where fakes cannot work, a call fails at once and says what to do', async () => {
+test.concurrent('where fakes cannot work, a call fails at once and says what to do', async ({
+  expect,
+}) => {
   await using broker = await testing.startBroker();
   const { stdout } = await run(`
     import { connect } from ${CLIENT};
@@ -84,7 +86,9 @@ test.concurrent('where fakes cannot work, a call fails at once and says what to 
   expect(stdout).toMatch(/import 'varve\/testing' before the client connects.*\n.*out of `toFake`/);
 });
 
-test.concurrent('clients that a test forgets let the process end, and return to their broker', async () => {
+test.concurrent('clients that a test forgets let the process end, and return to their broker', async ({
+  expect,
+}) => {
   const { code, stdout } = await run(`
     import { startBroker, startCluster } from ${TESTING};
     async function forget(server) {

@@ -606,9 +606,11 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
     await fc.assert(
       fc.property(message, damage, (value, changes) => {
         const encoded = damaged(codec.encode(value), changes);
-        const decoded = decodeOrRefuse(codec, encoded);
-        // What was understood can be written again.
-        if (decoded !== undefined) codec.encode(decoded);
+        expect(() => {
+          const decoded = decodeOrRefuse(codec, encoded);
+          // What was understood can be written again.
+          if (decoded !== undefined) codec.encode(decoded);
+        }).not.toThrow();
       }),
       { numRuns: effort(2000) },
     );
@@ -617,7 +619,7 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
   test('is made of random bytes only by accident, and those are refused as corrupt', async () => {
     await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (encoded) => {
-        decodeOrRefuse(codec, encoded);
+        expect(() => decodeOrRefuse(codec, encoded)).not.toThrow();
       }),
       { numRuns: effort(3000) },
     );
@@ -627,8 +629,10 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
   // The gateway counts the records of a `Send` itself.
   if (name === 'WorkResponse' || type.root === roots.records) return;
 
+  const repeated = type.fieldsArray.filter((field) => field.repeated);
+  if (repeated.length === 0) return;
+
   test('with too many entries is refused', () => {
-    const repeated = type.fieldsArray.filter((field) => field.repeated);
     for (const field of repeated) {
       const tag = (field.id << 3) | 2;
       const entries = (count: number): Uint8Array =>

@@ -12,11 +12,8 @@ test('compaction changes nothing for who reads all of a log, through restarts an
   const did = new Map<string, number>();
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const run = new CompactionRun(seed);
-    try {
-      await run.go();
-    } catch (error) {
-      throw new Error(`seed ${seed}: ${(error as Error).message}`, { cause: error });
-    }
+    // The run compares the log with its model, and throws at the first difference.
+    await expect(run.go(), `seed ${seed}`).resolves.toBeUndefined();
     for (const [what, count] of run.did) did.set(what, (did.get(what) ?? 0) + count);
   }
   // Rare events need all seeds.

@@ -69,27 +69,28 @@ describe.each(messageCases().map((one) => [one.name, one] as const))(
       );
     });
 
-    test('what a later version adds to it is moved over', async () => {
-      if (!includes(api.flexible, version)) return;
-      const later = laterFields(api[direction]);
-      const laterCodec = messageCodec(later, version, true) as MessageCase['codec'];
-      await fc.assert(
-        fc.property(messagesOf(later, version), (message) => {
-          const bytes = encoded(laterCodec, message);
-          expect(withLater(decoded(codec, bytes), message)).toEqual(message);
-          expect([endOf(bytes, codec.skip), endOf(bytes, codec.read)]).toEqual(
-            Array(2).fill(bytes.length),
-          );
-        }),
-        RUNS,
-      );
-    });
+    if (includes(api.flexible, version))
+      test('what a later version adds to it is moved over', async () => {
+        const later = laterFields(api[direction]);
+        const laterCodec = messageCodec(later, version, true) as MessageCase['codec'];
+        await fc.assert(
+          fc.property(messagesOf(later, version), (message) => {
+            const bytes = encoded(laterCodec, message);
+            expect(withLater(decoded(codec, bytes), message)).toEqual(message);
+            expect([endOf(bytes, codec.skip), endOf(bytes, codec.read)]).toEqual(
+              Array(2).fill(bytes.length),
+            );
+          }),
+          RUNS,
+        );
+      });
 
     test('what is cut short anywhere is refused', async () => {
       await fc.assert(
         fc.property(messages, fc.nat(), (message, seed) => {
           const bytes = encoded(codec, message);
-          if (bytes.length === 0) return;
+          // A message without fields cannot be cut.
+          if (bytes.length === 0) return void expect(message).toEqual(decoded(codec, bytes));
           const cut = bytes.subarray(0, seed % bytes.length);
           expect([endOf(cut, codec.read), endOf(cut, codec.skip)]).toEqual(['refused', 'refused']);
         }),
@@ -104,7 +105,7 @@ describe.each(messageCases().map((one) => [one.name, one] as const))(
           const bytes = mutate(new SimulatedRandom(seed), corpus);
           const read = endOf(bytes, codec.read);
           // Texts, nulls and numbers are looked at when they are read, lengths and counts by both.
-          if (read === 'refused') return void endOf(bytes, codec.skip);
+          if (read === 'refused') return void expect(() => endOf(bytes, codec.skip)).not.toThrow();
           expect(endOf(bytes, codec.skip)).toBe(read);
           const understood = decoded(codec, bytes);
           expect(shapeProblems(api[direction], version, understood)).toEqual([]);

@@ -177,7 +177,7 @@ describe('record batches', () => {
           mendCrc(cut);
           const read = readHostile(cut);
           // What zlib or zstd end with is a checksum: without it the content may be there.
-          if (read !== undefined) expect(read).toEqual(records);
+          expect([undefined, records]).toContainEqual(read);
         }
       }),
       { numRuns: effort(20) },
@@ -227,7 +227,7 @@ describe('record batches', () => {
         const range = (inHeader ? BATCH_HEADER_BYTES : batch.length) - from;
         for (const [position, mask] of at) batch[from + (position % range)]! ^= mask;
         mendCrc(batch);
-        readHostile(batch);
+        expect(() => readHostile(batch)).not.toThrow();
       }),
       { numRuns: effort(2000) },
     );
@@ -266,8 +266,7 @@ describe('record batches', () => {
         header.setInt32(BatchField.lastOffsetDelta, 5);
         header.setInt32(BatchField.recordCount, 6);
         mendCrc(batch);
-        readHostile(batch);
-        readHostile(noise);
+        for (const bytes of [batch, noise]) expect(() => readHostile(bytes)).not.toThrow();
       }),
       { numRuns: effort(2000) },
     );

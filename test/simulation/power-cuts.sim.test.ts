@@ -39,9 +39,8 @@ test.each([
   const { sites } = await unharmedRun();
   // The most frequent one: a clean stop syncs segments, too.
   const [aim] = [...sites].filter(([name]) => site.test(name)).sort(([, a], [, b]) => b - a)[0]!;
-  for (let seed = 1; seed <= 20; seed++) {
-    const { violations } = await runSeed({ seed, lives: LIVES, aim, drop: aim });
-    if (violations.length > 0) return;
-  }
-  expect.fail(`${aim} was not missed`);
+  let violations: readonly unknown[] = [];
+  for (let seed = 1; seed <= 20 && violations.length === 0; seed++)
+    ({ violations } = await runSeed({ seed, lives: LIVES, aim, drop: aim }));
+  expect(violations, `${aim} was not missed`).not.toEqual([]);
 });

@@ -10,10 +10,7 @@ test(`clusters of Raft nodes under ${SEEDS} seeds break no invariant and serve w
   const totals = new Map<string, number>();
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const result = runCluster(seed, STEPS);
-    const [violation] = result.violations;
-    if (violation !== undefined) {
-      throw new Error(`seed ${seed}: ${violation.checker}: ${violation.problem}`);
-    }
+    expect(result.violations.slice(0, 3), `seed ${seed}`).toEqual([]);
     addCounts(totals, result);
   }
   // Rare events need all seeds.

@@ -21,7 +21,8 @@ test('a cluster keeps its bucket if the node that stays was down at the last ren
     ),
   );
   await fill(20);
-  await until(() => pointer().endOffset === 15);
+  await until(() => pointer().endOffset >= 15);
+  expect(pointer().endOffset).toBe(15);
 });
 
 test('a copy of two nodes does not take the third of the original for one that has stayed', async () => {

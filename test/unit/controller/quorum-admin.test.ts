@@ -123,6 +123,9 @@ test('with force it goes', async () => {
   await cluster.pass(5_000);
   void failure(admin.removeVoter(others[1]!.id, true));
   await cluster.until(() => leader.quorum.status.configuration.voters.length === 2);
+  expect(leader.quorum.status.configuration.voters.map(({ id }) => id)).not.toContain(
+    others[1]!.id,
+  );
 });
 
 test('a leader that is to go hands over first, and the next one removes it', async () => {

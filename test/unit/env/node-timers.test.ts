@@ -93,7 +93,8 @@ async function runToEnd(code: string): Promise<string> {
 
 test('a timer of a broker does not keep the process alive', async () => {
   vi.useRealTimers();
-  await runToEnd('new NodeTimers({ keepProcess: false }).after(3_600_000, () => {});');
+  const code = 'new NodeTimers({ keepProcess: false }).after(60_000, () => console.log("kept"));';
+  expect(await runToEnd(code)).toBe('');
 });
 
 test('a timer of a client keeps the process alive until it fires, unless it is let go', async () => {

@@ -197,9 +197,10 @@ export function callContract(makeTransport: MakeTransport): void {
 
     test('can be asked for twice', async () => {
       const world = await open();
-      await openStream(world);
+      const { client } = await openStream(world);
       await Promise.all([world.listener.close(0), world.listener.close(0)]);
       await world.listener.close(0);
+      expect((await client.closed()).code).toBe(RpcCode.UNAVAILABLE);
     });
 
     test('ends also when a paused reader sits on a stream that the server has ended', async () => {

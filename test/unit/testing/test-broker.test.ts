@@ -80,7 +80,7 @@ test('a setting that is unknown is refused', async () => {
 test('a second close does nothing', async () => {
   const broker = await startBroker();
   await Promise.all([broker.close(), broker.close()]);
-  await broker.close();
+  await expect(broker.close()).resolves.toBeUndefined();
 });
 
 test('the topics that it is given are there, also at a second start on the same folder', async () => {

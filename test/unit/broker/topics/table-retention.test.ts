@@ -23,4 +23,8 @@ test('a table that has a retention can still be declared, changed and restored',
   await run(admin.createTable('a', { configs: set }));
   await run(admin.alterConfigs([{ name: 'a', set: { ...set, 'segment.ms': '1h' } }]));
   await run(admin.createTopics([{ ...table, name: 'b' }], { validateOnly: true, force: true }));
+  const [{ entries }] = await run(
+    admin.describeConfigs(['a'], { keys: ['retention.ms', 'segment.ms'] }),
+  );
+  expect(entries.map(({ value }) => value)).toEqual(['86400000', '3600000']);
 });

@@ -147,7 +147,7 @@ test('a terminal is told when the command waits for records', async () => {
   const finished = run(['consume', 't'], { stderr, signal: controller.signal, env: nodeEnv() });
   await stderr.until('waiting for new records of t; Ctrl-C ends this\n');
   controller.abort(new Interrupted('SIGINT'));
-  await finished;
+  expect((await finished).stderr).toBe('waiting for new records of t; Ctrl-C ends this\n');
 });
 
 test('a signal ends the command while it checks where to begin', async () => {

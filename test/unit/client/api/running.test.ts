@@ -143,6 +143,7 @@ test('an async function can return a started pipeline', async () => {
   const { client, run } = await world();
   const start = async () => client.startPipeline(member, () => {});
   const pipeline = await run(start());
+  expect(pipeline).not.toHaveProperty('then');
   await run(Promise.all([pipeline[Symbol.asyncDispose](), pipeline.done]));
 });
 
@@ -241,7 +242,9 @@ describe.each(['stop', 'close'])('`%s` in an outage', (end) => {
 
 test("a projection with `until: 'end'` is done without `close`", async () => {
   const { client, run } = await world();
-  await run(kinds.projection(client, () => {}, { until: 'end' }).done);
+  let applied = 0;
+  await run(kinds.projection(client, () => void applied++, { until: 'end' }).done);
+  expect(applied).toBe(3);
 });
 
 const schema = (validate: Work) => ({ '~standard': { version: 1, vendor: 'test', validate } });

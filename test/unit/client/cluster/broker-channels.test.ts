@@ -225,7 +225,9 @@ test('a program that calls seldom leaves a silent broker', async () => {
 
 test('a failed probe leaves no doubt whether the change was made', async () => {
   const { ask, run } = await withSilentBroker();
-  await run(ask({ timeoutMs: 10_000, onUnsure: () => expect.unreachable() }));
+  let doubts = 0;
+  await run(ask({ timeoutMs: 10_000, onUnsure: () => doubts++ }));
+  expect(doubts).toBe(0);
 });
 
 test('a known broker is asked before an address that may be the suspected node', async () => {

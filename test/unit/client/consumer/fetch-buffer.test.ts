@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { FetchBuffer } from '../../../../src/client/consumer/fetch-buffer.ts';
 import { PartitionReader } from '../../../../src/client/consumer/partition-reader.ts';
@@ -148,13 +149,14 @@ test('a batch that fails its checksum is refused when its turn comes', () => {
 test('whoever waits is woken by a batch, a mark and the close', async () => {
   const { buffer, makeReader, push, takeOffsets } = setUp();
   const reader = makeReader();
+  const isWoken = (arrived) => Promise.race([arrived.then(() => true), setImmediate(false)]);
   const first = buffer.whenArrived();
+  expect(await isWoken(first)).toBe(false);
   push(reader, batch(0, 1));
-  await first;
-  await buffer.whenArrived();
+  expect([await isWoken(first), await isWoken(buffer.whenArrived())]).toEqual([true, true]);
   takeOffsets();
   const second = buffer.whenArrived();
+  expect(await isWoken(second)).toBe(false);
   buffer.close();
-  await second;
-  await buffer.whenArrived();
+  expect([await isWoken(second), await isWoken(buffer.whenArrived())]).toEqual([true, true]);
 });

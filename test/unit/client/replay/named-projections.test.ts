@@ -79,11 +79,12 @@ test('a standby has caught up only when the database has', async () => {
 });
 
 test('a standby reaches a record that the active instance has skipped', async () => {
-  const { client, start, run } = await instancesWorld();
+  const { client, db, start, run } = await instancesWorld();
   await start({ onUnreadable: 'skip' });
   const { projection } = await start();
   const written = await run(client.eventStore('e').append('k', ['no JSON'], { expected: 'any' }));
   await run(projection.reached(written));
+  expect([projection.isActive, db.rows]).toEqual([false, []]);
 });
 
 test.each(['close', 'stop'])('a standby takes over at once after `%s`', async (end) => {
@@ -425,12 +426,13 @@ const busy = (store) => ({
 });
 
 test('an instance whose connection hangs makes way for one that comes later', async () => {
-  const { start, append, run, pass } = await instancesWorld();
+  const { db, start, append, run, pass } = await instancesWorld();
   const first = await start({ version: 'a b' });
   first.gate.stepsLeft = 0;
   const written = await append();
   await pass(20_000);
   await run((await start({ version: 'a b' })).projection.reached(written));
+  expect(db.rows).toEqual([0]);
   first.gate.wake();
 });
 
@@ -533,7 +535,7 @@ test('an instance that was deposed during its load closes without a failure', as
   await pass(10_000);
   second.projection.stop();
   second.gate.wake();
-  await run(second.projection.done);
+  await expect(run(second.projection.done)).resolves.toBeUndefined();
 });
 
 test('an instance that was deposed during its load ends with the reason of its signal', async () => {

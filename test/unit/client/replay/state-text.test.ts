@@ -1,4 +1,4 @@
-import assert from 'node:assert';
+import { isDeepStrictEqual } from 'node:util';
 import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { revive, StateWriter } from '../../../../src/client/replay/state-text.ts';
@@ -24,7 +24,10 @@ test('any state of plain data, Maps, Sets, Dates, BigInts and bytes is loaded as
     ],
   });
   await fc.assert(
-    fc.property(anything, (state) => assert.deepStrictEqual(reloaded(state), state)),
+    fc.property(anything, (state) => {
+      // Unlike `toStrictEqual`, this tells a key named `constructor` from a class.
+      expect(reloaded(state)).toSatisfy((loaded) => isDeepStrictEqual(loaded, state));
+    }),
     { numRuns: 500 },
   );
 });

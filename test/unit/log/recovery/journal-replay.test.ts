@@ -359,7 +359,7 @@ describe('a missing journal', () => {
     world.crash('power');
     await world.run(world.env.files.removeFile(`${ROOT}/${PART}`));
     await shorten(world, byBytes);
-    if (opens) await world.open();
+    if (opens) await expect(world.open()).resolves.toBeUndefined();
     else await expect(world.open()).rejects.toThrow(`${PART} is missing`);
   });
 

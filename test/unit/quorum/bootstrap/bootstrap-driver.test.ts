@@ -202,6 +202,9 @@ describe('a formed cluster', () => {
       await world.pass(500);
       world.start(observer);
       await world.replicated('second', [1, 2, 3, 4]);
+      expect(world.leader!.driver.status.configuration.learners, step).toEqual([
+        memberOf(observer),
+      ]);
     }
   });
 

@@ -82,7 +82,7 @@ test('a connection that never finishes its TLS handshake is closed in time', asy
   const half = await connectSocket();
   // The beginning of a ClientHello.
   half.write(Buffer.from('16030100c8010000c40303', 'hex'));
-  await Promise.all([closed(silent), closed(half)]);
+  await expect.poll(() => [silent.closed, half.closed]).toEqual([true, true]);
 });
 
 test('one that has spoken stays, and goes when it is idle for long', async () => {
@@ -155,6 +155,6 @@ test('a listener that closes does not wait for a frozen client to hang up', asyn
   frozen.on('data', (data) => (received += data.toString('hex')));
   await until(() => received.includes('000000040100000000'));
   await listener.close(0);
-  await until(() => listener.connectionCount === 0);
+  await expect.poll(() => listener.connectionCount).toBe(0);
   frozen.destroy();
 });

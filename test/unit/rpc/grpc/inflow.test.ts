@@ -86,6 +86,7 @@ test('while memory is short, a sender that stops halfway loses its turn', async 
   stream.send(new Uint8Array(MIB));
   stream.end();
   await until('the message has arrived', () => streams[1]?.messages.length === 1);
+  expect(streams.map(({ messages }) => messages.length)).toEqual([0, 1]);
 });
 
 test('senders that trickle hold up an honest one only once, and their timeout runs again', async () => {

@@ -53,7 +53,8 @@ test('after a freeze, a connection that has died silently is replaced', {
   freeze();
   stream.send(new Uint8Array(1));
   await client.closed();
-  await echo(channel);
+  // The first call may still meet the old connection.
+  await expect.poll(() => echo(channel)).toBeInstanceOf(Uint8Array);
 });
 
 test('after a freeze, a living connection stays', async () => {

@@ -13,7 +13,7 @@ test('only loopback hosts are loopback', () => {
 });
 
 test('a loopback listener needs no protection', () => {
-  checkListener('127.0.0.1:9095', undefined, false);
+  expect(() => checkListener('127.0.0.1:9095', undefined, false)).not.toThrow();
 });
 
 test('a listener beyond loopback is refused without client certificates, and says what to do', () => {
@@ -26,8 +26,8 @@ test('a listener beyond loopback is refused without client certificates, and say
 });
 
 test('client certificates or the explicit setting allow it', () => {
-  checkListener('0.0.0.0:9095', { cert, key: cert, ca: cert }, false);
-  checkListener('0.0.0.0:9095', undefined, true);
+  expect(() => checkListener('0.0.0.0:9095', { cert, key: cert, ca: cert }, false)).not.toThrow();
+  expect(() => checkListener('0.0.0.0:9095', undefined, true)).not.toThrow();
 });
 
 test('an address that only a listener can have is not advertised', () => {

@@ -52,8 +52,11 @@ export default defineConfig({
     experimental: { viteModuleRunner: false, nodeLoader: false },
     testTimeout: MAX_WAIT_MS,
     hookTimeout: MAX_WAIT_MS,
-    // What is asked for again and again comes at once, if the machine has time for it.
-    expect: { poll: { timeout: 60_000 } },
+    expect: {
+      requireAssertions: true,
+      // What is asked for again and again comes at once, if the machine has time for it.
+      poll: { timeout: 60_000 },
+    },
     // By default a processor is left to others: of two, half of all.
     maxWorkers: '100%',
     projects: [

@@ -1,5 +1,6 @@
 # `npm run generate` writes the TypeScript types of these files, in the form that
-# src/rpc/protobuf/proto-codec.ts decodes. The other files have hand-written types.
+# src/rpc/protobuf/proto-codec.ts decodes. Those of the other files come with their codecs,
+# from .ci/codecs.
 version: v2
 inputs:
   - directory: proto

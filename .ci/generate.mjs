@@ -1,9 +1,12 @@
-// Generates the checked-in files that derive from proto/: the TypeScript types, and the descriptors
-// that gRPC reflection serves. `node .ci/generate.mjs FOLDER` writes them below that folder instead.
+// Generates the checked-in files that derive from proto/: the TypeScript types, the codecs of the hot
+// messages, and the descriptors that gRPC reflection serves. `node .ci/generate.mjs FOLDER` writes
+// them below that folder instead.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { codecFiles } from './codecs/codec-files.mjs';
+import { files } from './codecs/rules.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const out = resolve(process.argv[2] ?? root);
@@ -15,6 +18,12 @@ const descriptorSet = (...input) =>
   buf('build', ...input, '--as-file-descriptor-set', '--exclude-source-info', '--output', '-');
 
 buf('generate', '--template', '.ci/buf.gen.yaml', '--output', out);
+
+const protoText = (file) => readFileSync(join(root, 'proto', file), 'utf8');
+for (const [path, source] of codecFiles(files, protoText)) {
+  mkdirSync(dirname(join(out, path)), { recursive: true });
+  writeFileSync(join(out, path), source);
+}
 
 // Concatenating protobuf messages merges their lists.
 const descriptors = Buffer.concat([

@@ -78,9 +78,14 @@ export function portable(root) {
   };
 }
 
+/** All messages of these files have generated codecs, so no program parses them. */
+const NEVER_PARSED = /\b(key|log|queue|multiplex|raft|replication)\.proto$/;
+
 /** Without comments, which are most of each file. */
 export function protoTexts(folder) {
-  const files = readdirSync(folder, { recursive: true }).filter((file) => file.endsWith('.proto'));
+  const files = readdirSync(folder, { recursive: true }).filter(
+    (file) => file.endsWith('.proto') && !NEVER_PARSED.test(file),
+  );
   const textOf = (file) =>
     readFileSync(join(folder, file), 'utf8').replace(/^ *(\/\/.*)?\r?\n/gm, '');
   return Object.fromEntries(files.sort().map((file) => [file.replaceAll(sep, '/'), textOf(file)]));

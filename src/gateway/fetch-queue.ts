@@ -3,7 +3,7 @@ import type { FetchControl, Fetcher } from '../client/consumer/fetcher.ts';
 import type { FetchedBatch } from '../client/consumer/lane.ts';
 import type { PartitionReader, ReaderLink } from '../client/consumer/partition-reader.ts';
 import type { Timer, Timers } from '../env/ports.ts';
-import type { FetchedPartition } from '../rpc/api/log-messages.ts';
+import type { FetchedPartition } from '../rpc/generated/varve/v1/log.codec.ts';
 import { type NeedsPermit, type ResponsePermit, SMALL_RESPONSE_BYTES } from './response-permit.ts';
 
 /** The most that a request brings, unless one batch is larger. */

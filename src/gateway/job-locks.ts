@@ -1,8 +1,8 @@
 import { Delivery, type Outcome } from '../client/queue/delivery.ts';
 import { LeaderStreams } from '../client/queue/leader-streams.ts';
 import { ApiError, Errors } from '../model/errors.ts';
-import type { DeliveredJob } from '../rpc/api/queue-service.ts';
 import type { Queue } from '../rpc/generated/varve/v1/admin.ts';
+import type { DeliveredJob } from '../rpc/generated/varve/v1/queue.codec.ts';
 import { type Call, TIMEOUT_MS } from './call.ts';
 import { invalid } from './statuses.ts';
 import { hashOf } from './tokens.ts';

@@ -3,7 +3,7 @@ import { crc32c } from '../codec/crc32c.ts';
 import { ByteReader, CorruptError } from '../codec/reader.ts';
 import { ByteWriter } from '../codec/writer.ts';
 import type { Random } from '../env/ports.ts';
-import { MAX_CURSOR_BYTES } from '../rpc/api/record-service.ts';
+import { MAX_CURSOR_BYTES } from '../rpc/api/message-limits.ts';
 import { MAX_SERIAL } from '../rpc/api/schedule-service.ts';
 import { invalid } from './statuses.ts';
 

@@ -4,8 +4,9 @@ import { ApiError, Errors } from '../model/errors.ts';
 import { BatchBuilder } from '../records/batch-builder.ts';
 import { BatchView, batchSizeAt } from '../records/batch-view.ts';
 import { RecordCursor } from '../records/record-cursor.ts';
-import type { PlainRecord, PlainRecords } from '../rpc/api/log-messages.ts';
+import type { PlainRecord } from '../rpc/generated/varve/v1/log.codec.ts';
 import { malformedRequest } from '../rpc/method.ts';
+import type { Entries } from '../rpc/protobuf/encoded-entries.ts';
 
 /**
  * Builds and decodes batches for clients that do not. This is convenient, but slow, as the broker
@@ -17,7 +18,7 @@ import { malformedRequest } from '../rpc/method.ts';
  *
  * @throws ApiError INVALID_TIMESTAMP, or INVALID_REQUEST for a record that is malformed
  */
-export function batchOf(records: PlainRecords, nowMs: number): Uint8Array {
+export function batchOf(records: Entries<PlainRecord>, nowMs: number): Uint8Array {
   const builder = new BatchBuilder({ compression: Compression.none });
   try {
     appendAll(builder, records, nowMs);
@@ -28,7 +29,7 @@ export function batchOf(records: PlainRecords, nowMs: number): Uint8Array {
   return builder.build();
 }
 
-function appendAll(builder: BatchBuilder, records: PlainRecords, nowMs: number): void {
+function appendAll(builder: BatchBuilder, records: Entries<PlainRecord>, nowMs: number): void {
   for (const { key, value, headers, timestampMs } of records) {
     if (timestampMs < 0) {
       const detail = `timestamp ${timestampMs} of a record is before 1970; 0 stands for now`;

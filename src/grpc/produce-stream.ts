@@ -4,14 +4,14 @@ import type { Clock, Timers } from '../env/ports.ts';
 import type { Caller } from '../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { RequiredAcks } from '../replication/partition.ts';
+import { rpcStatusOfError, toErrorMessage } from '../rpc/error-message.ts';
 import {
   Acks,
   type ProducedPartition,
   type ProducePartition,
   type ProduceRequest,
   type ProduceResponse,
-} from '../rpc/api/log-messages.ts';
-import { rpcStatusOfError, toErrorMessage } from '../rpc/error-message.ts';
+} from '../rpc/generated/varve/v1/log.codec.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 import type { GrpcConfig } from './grpc-config.ts';
 import { batchOf } from './plain-records.ts';
@@ -255,7 +255,7 @@ function firstTwice(partitions: readonly ProducePartition[]): ProducePartition |
   return undefined;
 }
 
-function requiredAcks(acks: Acks): RequiredAcks | undefined {
+function requiredAcks(acks: number): RequiredAcks | undefined {
   if (acks === Acks.all || acks === Acks.unspecified) return 'all';
   return acks === Acks.leader ? 'leader' : undefined;
 }

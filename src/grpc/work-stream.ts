@@ -3,8 +3,8 @@ import type { OpenWorker } from '../broker/queues/worker-session.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import type { Caller } from '../model/caller.ts';
 import { ApiError } from '../model/errors.ts';
-import type { WorkRequest, WorkResponse } from '../rpc/api/queue-service.ts';
 import { rpcStatusOf } from '../rpc/error-message.ts';
+import type { WorkRequest, WorkResponse } from '../rpc/generated/varve/v1/queue.codec.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 import { payloadBytes, Throttle } from './throttle.ts';
 

@@ -4,7 +4,7 @@ import {
   STACK_HEADER,
 } from '../records/dead-letter-headers.ts';
 import type { NewRecord } from '../records/record.ts';
-import type { PlainRecord } from '../rpc/api/log-messages.ts';
+import type { PlainRecord } from '../rpc/generated/varve/v1/log.codec.ts';
 import type { Job } from './job-chunks.ts';
 import { jobPlaceOf, type Origin, originText, textOf } from './origin.ts';
 

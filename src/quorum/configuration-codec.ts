@@ -5,9 +5,7 @@ import { assert } from '../model/assert.ts';
 import { leaderEpoch, nodeId } from '../model/ids.ts';
 import type { Configuration, Member } from '../raft/configuration.ts';
 import type { SnapshotMeta } from '../raft/entry.ts';
-
-/** Most bytes of a directory id, so that a vote fits into a sector of the file `hard-state`. */
-export const MAX_DIRECTORY_ID_BYTES: number = 255;
+import { MAX_DIRECTORY_ID_BYTES } from './text-limits.ts';
 
 const CRC_BYTES = 4;
 /** The smallest size of an encoded member. */

@@ -3,11 +3,8 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { CorruptError } from '../../src/codec/reader.ts';
 import { keyMethods } from '../../src/rpc/api/key-service.ts';
-import {
-  fetchRequestCodec,
-  MAX_ENTRIES,
-  produceRequestCodec,
-} from '../../src/rpc/api/log-codecs.ts';
+import { fetchMethod, produceMethod } from '../../src/rpc/api/log-service.ts';
+import { MAX_ENTRIES } from '../../src/rpc/api/message-limits.ts';
 import { workMethod } from '../../src/rpc/api/queue-service.ts';
 import { adminMethods } from '../../src/rpc/api/services.ts';
 
@@ -39,16 +36,16 @@ export async function measureHeap(): Promise<HeapMeasure[]> {
   const topic = text(1, 0);
   const plain = repeat(MAX_ENTRIES, () => field(5, record));
   return [
-    await measure('ProduceRequest of small batches', produceRequestCodec.decode, () =>
+    await measure('ProduceRequest of small batches', produceMethod.request.decode, () =>
       repeat(MAX_ENTRIES, () => field(4, entry)),
     ),
-    await measure('ProduceRequest of few small batches', produceRequestCodec.decode, () =>
+    await measure('ProduceRequest of few small batches', produceMethod.request.decode, () =>
       repeat(MAX_ENTRIES / 2, () => field(4, entry)),
     ),
-    await measure('ProduceRequest of plain records', produceRequestCodec.decode, () =>
+    await measure('ProduceRequest of plain records', produceMethod.request.decode, () =>
       repeat(19, () => field(4, plain)),
     ),
-    await measure('ProduceRequest with empty headers', produceRequestCodec.decode, () =>
+    await measure('ProduceRequest with empty headers', produceMethod.request.decode, () =>
       field(
         4,
         field(
@@ -57,13 +54,13 @@ export async function measureHeap(): Promise<HeapMeasure[]> {
         ),
       ),
     ),
-    await measure('FetchRequest', fetchRequestCodec.decode, () =>
+    await measure('FetchRequest', fetchMethod.request.decode, () =>
       Buffer.concat([
         repeat(MAX_ENTRIES, (at) => field(5, text(1, at))),
         repeat(MAX_ENTRIES, (at) => field(6, text(1, at))),
       ]),
     ),
-    await measure('FetchRequest with topic ids of a byte', fetchRequestCodec.decode, () =>
+    await measure('FetchRequest with topic ids of a byte', fetchMethod.request.decode, () =>
       repeat(MAX_ENTRIES, (at) => field(5, Buffer.concat([text(1, at), text(3, 1)]))),
     ),
     await measure('CreateTopics of nothing', createTopics.request.decode, () =>

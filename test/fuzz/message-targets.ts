@@ -4,15 +4,11 @@ import { batchOf } from '../../src/grpc/plain-records.ts';
 import { ApiError } from '../../src/model/errors.ts';
 import { BatchBuilder } from '../../src/records/batch-builder.ts';
 import { keyMethods } from '../../src/rpc/api/key-service.ts';
-import {
-  fetchRequestCodec,
-  fetchResponseCodec,
-  produceRequestCodec,
-  produceResponseCodec,
-} from '../../src/rpc/api/log-codecs.ts';
-import type { ProduceRequest } from '../../src/rpc/api/log-messages.ts';
-import { AcknowledgeType, workMethod } from '../../src/rpc/api/queue-service.ts';
+import { fetchMethod, produceMethod } from '../../src/rpc/api/log-service.ts';
+import { workMethod } from '../../src/rpc/api/queue-service.ts';
 import { adminMethods } from '../../src/rpc/api/services.ts';
+import type { ProduceRequest } from '../../src/rpc/generated/varve/v1/log.codec.ts';
+import { AcknowledgeType } from '../../src/rpc/generated/varve/v1/queue.codec.ts';
 import type { MessageCodec } from '../../src/rpc/method.ts';
 import type { Target } from './target.ts';
 
@@ -95,12 +91,12 @@ const position = { topic: 'orders', partition: 0, topicId, offset: 5, leaderEpoc
 
 const logMessages: readonly Target[] = [
   messageTarget('ProduceRequest', 8, {
-    codec: produceRequestCodec,
+    codec: produceMethod.request,
     messages: produceRequests,
     use: useProduceRequest,
   }),
   messageTarget('ProduceResponse', 4, {
-    codec: produceResponseCodec,
+    codec: produceMethod.response,
     messages: [
       {
         correlationId: 1,
@@ -121,7 +117,7 @@ const logMessages: readonly Target[] = [
     ],
   }),
   messageTarget('FetchRequest', 8, {
-    codec: fetchRequestCodec,
+    codec: fetchMethod.request,
     messages: [
       {
         correlationId: 1,
@@ -135,7 +131,7 @@ const logMessages: readonly Target[] = [
     ],
   }),
   messageTarget('FetchResponse', 4, {
-    codec: fetchResponseCodec,
+    codec: fetchMethod.response,
     messages: [
       {
         partitions: [

@@ -2,14 +2,11 @@ import { crc32c } from '../../src/codec/crc32c.ts';
 import { CorruptError } from '../../src/codec/reader.ts';
 import { leaderEpoch, nodeId } from '../../src/model/ids.ts';
 import { introduceMethod } from '../../src/quorum/bootstrap/introduce-codec.ts';
+import { exchangeRequestMessage } from '../../src/quorum/generated/raft.codec.ts';
 import { exchangeMethod, type PeerFrame } from '../../src/quorum/peers/peer-frames.ts';
 import type { RaftMessage } from '../../src/raft/messages.ts';
-import {
-  bytesFieldSize,
-  integerFieldSize,
-  ProtobufReader,
-  ProtobufWriter,
-} from '../../src/rpc/protobuf/protobuf.ts';
+import { generatedCodec } from '../../src/rpc/protobuf/generated-codec.ts';
+import { ProtobufReader } from '../../src/rpc/protobuf/protobuf.ts';
 import type { Target } from './target.ts';
 
 const epoch = leaderEpoch(3);
@@ -73,13 +70,8 @@ function frameOf(encoded: Uint8Array): Uint8Array {
 }
 
 /** A frame with a right checksum, so that what stands behind it is tried. */
-function enveloped(frame: Uint8Array): Uint8Array {
-  const checksum = crc32c(frame);
-  const writer = new ProtobufWriter(integerFieldSize(checksum) + bytesFieldSize(frame.length));
-  writer.integerField(1, checksum);
-  writer.bytesField(2, frame);
-  return writer.finish();
-}
+const enveloped = (frame: Uint8Array): Uint8Array =>
+  generatedCodec(exchangeRequestMessage).encode({ checksum: crc32c(frame), frame });
 
 const introduction = {
   self: member,

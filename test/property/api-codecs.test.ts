@@ -3,18 +3,13 @@ import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
 import { CorruptError } from '../../src/codec/reader.ts';
 import { keyMethods } from '../../src/rpc/api/key-service.ts';
-import {
-  fetchRequestCodec,
-  fetchResponseCodec,
-  MAX_ENTRIES,
-  produceRequestCodec,
-  produceResponseCodec,
-} from '../../src/rpc/api/log-codecs.ts';
-import { EncodedRecords } from '../../src/rpc/api/plain-record-codec.ts';
+import { fetchMethod, produceMethod } from '../../src/rpc/api/log-service.ts';
+import { MAX_ENTRIES } from '../../src/rpc/api/message-limits.ts';
 import { workMethod } from '../../src/rpc/api/queue-service.ts';
 import { recordMethods } from '../../src/rpc/api/record-service.ts';
 import { scheduleMethod } from '../../src/rpc/api/schedule-service.ts';
 import type { MessageCodec } from '../../src/rpc/method.ts';
+import { EncodedEntries } from '../../src/rpc/protobuf/encoded-entries.ts';
 import { effort } from '../support/effort.ts';
 import { loadProto } from '../support/load-proto.ts';
 
@@ -95,7 +90,7 @@ interface Kind {
 const kinds: Kind[] = [
   {
     name: 'ProduceRequest',
-    codec: produceRequestCodec,
+    codec: produceMethod.request,
     message: fc.record({
       correlationId: int64,
       acks: fc.constantFrom(0, 1, 2, 3, -1),
@@ -114,7 +109,7 @@ const kinds: Kind[] = [
   },
   {
     name: 'ProduceResponse',
-    codec: produceResponseCodec,
+    codec: produceMethod.response,
     message: fc.record({
       correlationId: int64,
       creditBytes: int64,
@@ -134,7 +129,7 @@ const kinds: Kind[] = [
   },
   {
     name: 'FetchRequest',
-    codec: fetchRequestCodec,
+    codec: fetchMethod.request,
     message: fc.record({
       correlationId: int64,
       creditBytes: int64,
@@ -162,7 +157,7 @@ const kinds: Kind[] = [
   },
   {
     name: 'FetchResponse',
-    codec: fetchResponseCodec,
+    codec: fetchMethod.response,
     message: fc.record({
       partitions: some(
         fc.record({
@@ -395,7 +390,7 @@ const kinds: Kind[] = [
 function comparable(value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString('hex');
   if (Array.isArray(value)) return value.map(comparable);
-  if (value instanceof EncodedRecords) return [...value].map(comparable);
+  if (value instanceof EncodedEntries) return [...value].map(comparable);
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(
     Object.entries(value).map(([key, field]) =>
@@ -527,7 +522,7 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
     .find((root) => root.lookup(name))
     .lookupType(name);
 
-  test('that is written by hand is what protobufjs understands', async () => {
+  test('that is written by Varve is what protobufjs understands', async () => {
     await fc.assert(
       fc.property(message, (value) => {
         expect(understood(type, codec.encode(value))).toMatchObject(comparable(value) as object);
@@ -546,7 +541,7 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
     );
   });
 
-  test('that is written by protobufjs is understood by hand', async () => {
+  test('that is written by protobufjs is understood by Varve', async () => {
     await fc.assert(
       fc.property(message, (value) => {
         expect(comparable(codec.decode(written(type, value)))).toEqual(comparable(value));

@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { FetchConnection } from '../../src/client/consumer/fetch-connection.ts';
 import { PrefetchBudget } from '../../src/client/consumer/prefetch-budget.ts';
-import { fetchRequestCodec } from '../../src/rpc/api/log-codecs.ts';
+import { fetchMethod } from '../../src/rpc/api/log-service.ts';
 
 /**
  * A stream, with the credit as its broker counts it and the batches that the reader has not taken.
@@ -10,7 +10,7 @@ import { fetchRequestCodec } from '../../src/rpc/api/log-codecs.ts';
 function open(budget) {
   const stream = { credit: 0, unread: [] as number[], isOpen: true };
   const send = (bytes) => {
-    stream.credit += fetchRequestCodec.decode(bytes).creditBytes;
+    stream.credit += fetchMethod.request.decode(bytes).creditBytes;
     return true;
   };
   const channel = { stream: () => ({ send, fail() {} }) };

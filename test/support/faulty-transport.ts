@@ -1,15 +1,15 @@
 import type { Timers } from '../../src/env/ports.ts';
 import { Errors, type ProtocolError } from '../../src/model/errors.ts';
 import { keyMethods } from '../../src/rpc/api/key-service.ts';
+import { fetchMethod, produceMethod } from '../../src/rpc/api/log-service.ts';
+import { rpcStatusOf, rpcStatusOfError, toErrorMessage } from '../../src/rpc/error-message.ts';
+import type { AppendRequest } from '../../src/rpc/generated/varve/v1/key.ts';
 import type {
   FetchedPartition,
   FetchRequest,
   ProduceRequest,
   ProduceResponse,
-} from '../../src/rpc/api/log-messages.ts';
-import { fetchMethod, produceMethod } from '../../src/rpc/api/log-service.ts';
-import { rpcStatusOf, rpcStatusOfError, toErrorMessage } from '../../src/rpc/error-message.ts';
-import type { AppendRequest } from '../../src/rpc/generated/varve/v1/key.ts';
+} from '../../src/rpc/generated/varve/v1/log.codec.ts';
 import {
   type Channel,
   type ConnectOptions,

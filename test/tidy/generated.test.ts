@@ -1,13 +1,13 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { root } from './source-files.ts';
 
 function generatedIn(base: string) {
-  const folder = join(base, 'src/rpc/generated');
-  const names = readdirSync(folder, { recursive: true }).filter((name) => name.endsWith('.ts'));
+  const folder = join(base, 'src');
+  const names = globSync('**/generated/**/*.ts', { cwd: folder });
   return Object.fromEntries(names.map((name) => [name, readFileSync(join(folder, name), 'utf8')]));
 }
 

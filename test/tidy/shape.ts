@@ -23,7 +23,7 @@ export function checkTestedFolders(
 ): string[] {
   const testPaths = tests.map(({ path }) => path).filter((path) => path.endsWith('.test.ts'));
   return [...new Set(sources.map(({ path }) => posix.dirname(path)))]
-    .filter((folder) => !folder.includes('/generated/'))
+    .filter((folder) => !`${folder}/`.includes('/generated/'))
     .map((folder) => folder.replace(/^src/, 'test/unit'))
     .filter((folder) => !testPaths.some((path) => path.startsWith(`${folder}/`)))
     .map((folder) => `${folder} has no test`);

@@ -1,12 +1,12 @@
 import { nodeEnv } from '../../../src/env/node-env.ts';
 import { BatchBuilder } from '../../../src/records/batch-builder.ts';
 import type { BatchProducer } from '../../../src/records/seal-batch.ts';
+import { produceMethod } from '../../../src/rpc/api/log-service.ts';
 import {
   Acks,
   type ProducedPartition,
   type ProducePartition,
-} from '../../../src/rpc/api/log-messages.ts';
-import { produceMethod } from '../../../src/rpc/api/log-service.ts';
+} from '../../../src/rpc/generated/varve/v1/log.codec.ts';
 import { GrpcTransport } from '../../../src/rpc/grpc/grpc-transport.ts';
 import { openStream } from '../../../src/rpc/method.ts';
 import { sleep } from '../../load/clock.ts';

@@ -5,7 +5,7 @@ import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import type { Partition, ReadOptions } from '../../replication/partition.ts';
-import { MAX_ENTRIES } from '../../rpc/api/log-codecs.ts';
+import { MAX_ENTRIES } from '../../rpc/api/message-limits.ts';
 import type { KeyRecord, KeyVersion } from '../../rpc/generated/varve/v1/key.ts';
 import { type CachedRecords, sizeOf } from './record-cache.ts';
 

@@ -29,7 +29,7 @@ export interface ProduceItem {
   readonly topicId: Uint8Array;
   readonly records: Uint8Array;
   /** That by which its writer has routed the keys; 0 for no check. */
-  readonly partitionCount?: number;
+  readonly partitionCount?: number | undefined;
 }
 
 /** The outcome for the batches of one partition. A number that does not apply is -1. */

@@ -8,8 +8,8 @@ import type { Origin } from '../../queue/origin.ts';
 import { isEraseMarker } from '../../records/erase-marker.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { Partition, ReadOptions } from '../../replication/partition.ts';
-import type { PlainRecord } from '../../rpc/api/log-messages.ts';
-import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
+import { MAX_HEADERS } from '../../rpc/api/message-limits.ts';
+import type { PlainRecord } from '../../rpc/generated/varve/v1/log.codec.ts';
 import { originAt, RecordWalk } from './record-walk.ts';
 
 const ONE_BATCH: ReadOptions = { purpose: 'point', maxBytes: 1, isolation: 'read_committed' };

@@ -2,7 +2,7 @@ import type { QueueImage } from '../../metadata/queues.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import { type JobMatcher, jobMatcherOf } from '../../queue/job-filter.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';
-import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
+import { MAX_HEADERS } from '../../rpc/api/message-limits.ts';
 import type { JobRecords } from './job-records.ts';
 import type { PartitionOwner } from './queue-deps.ts';
 

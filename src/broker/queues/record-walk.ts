@@ -7,7 +7,7 @@ import type { BatchView } from '../../records/batch-view.ts';
 import { RecordCursor, recordsOf } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
-import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
+import { MAX_HEADERS } from '../../rpc/api/message-limits.ts';
 
 /** The size of the parts in which the rest of a large batch waits, before their compression. */
 const SLICE_BYTES = 256 * 1024;

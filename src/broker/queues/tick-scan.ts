@@ -4,7 +4,7 @@ import type { QueueFilter } from '../../model/queue-filter.ts';
 import { type HeaderRecord, NewestTicks, type Tick, tickOf } from '../../queue/newest-ticks.ts';
 import type { PartitionJobs } from '../../queue/partition-jobs.ts';
 import type { Partition } from '../../replication/partition.ts';
-import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
+import { MAX_HEADERS } from '../../rpc/api/message-limits.ts';
 import type { JobRecords } from './job-records.ts';
 import type { JobSelector } from './job-selector.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';

@@ -1,18 +1,20 @@
 import { ApiError, Errors } from '../../model/errors.ts';
 import { isSuspect, type Job } from '../../queue/job-chunks.ts';
 import {
-  type Acknowledgement,
-  AcknowledgeType,
-  type DeliveredJob,
   MAX_CAPACITY,
   MAX_DELAY_MS,
   MAX_RESERVE_MS,
+  WORK_VERSION,
+} from '../../rpc/api/queue-service.ts';
+import {
+  type Acknowledgement,
+  AcknowledgeType,
+  type DeliveredJob,
   type PartitionClaims,
   type Reclaim,
-  WORK_VERSION,
   type WorkRequest,
   type WorkResponse,
-} from '../../rpc/api/queue-service.ts';
+} from '../../rpc/generated/varve/v1/queue.codec.ts';
 import { bytesOf, type Offer } from './job-records.ts';
 import type { QueuePartition } from './queue-partition.ts';
 import {

@@ -1,6 +1,6 @@
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { isSuspect, type Job } from '../../queue/job-chunks.ts';
-import { type Acknowledgement, AcknowledgeType } from '../../rpc/api/queue-service.ts';
+import { type Acknowledgement, AcknowledgeType } from '../../rpc/generated/varve/v1/queue.codec.ts';
 import type { QueuePartition } from '../queues/queue-partition.ts';
 import { CHECKS_PER_LOCK } from '../queues/worker.ts';
 import { type AcknowledgedRange, ShareOutcome } from './share-messages.ts';

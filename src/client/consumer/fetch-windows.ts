@@ -1,5 +1,5 @@
 import type { Timers } from '../../env/ports.ts';
-import type { FetchWindowUpdate } from '../../rpc/api/log-messages.ts';
+import type { FetchWindowUpdate } from '../../rpc/generated/varve/v1/log.codec.ts';
 import type { FetchBuffer } from './fetch-buffer.ts';
 import type { FetchConnection } from './fetch-connection.ts';
 import type { Lane } from './lane.ts';

@@ -2,8 +2,8 @@ import { type AsyncScope, currentScopes, runInScope } from '../../env/async-scop
 import type { Timer } from '../../env/ports.ts';
 import type { Warning } from '../../model/client-warnings.ts';
 import type { TopicPartition } from '../../model/ids.ts';
-import type { FetchedPartition } from '../../rpc/api/log-messages.ts';
 import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
+import type { FetchedPartition } from '../../rpc/generated/varve/v1/log.codec.ts';
 import type { GroupConsumerOptions } from '../api/group.ts';
 import type { Serialization } from '../api/serialization.ts';
 import type { ClientEnv } from '../client-env.ts';

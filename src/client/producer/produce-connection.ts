@@ -1,12 +1,12 @@
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import { produceMethod } from '../../rpc/api/log-service.ts';
+import { Credit } from '../../rpc/credit.ts';
 import type {
   Acks,
   ProducedPartition,
   ProduceRequest,
   ProduceResponse,
-} from '../../rpc/api/log-messages.ts';
-import { produceMethod } from '../../rpc/api/log-service.ts';
-import { Credit } from '../../rpc/credit.ts';
+} from '../../rpc/generated/varve/v1/log.codec.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
 import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
 import { SilenceWatch } from '../cluster/silence.ts';

@@ -1,6 +1,6 @@
 import type { Timer } from '../../env/ports.ts';
 import type { TopicPartition } from '../../model/ids.ts';
-import type { ProducedPartition } from '../../rpc/api/log-messages.ts';
+import type { ProducedPartition } from '../../rpc/generated/varve/v1/log.codec.ts';
 import type { RpcStatus } from '../../rpc/transport.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';

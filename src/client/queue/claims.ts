@@ -1,12 +1,9 @@
 import type { Clock } from '../../env/ports.ts';
 import { partitionName } from '../../model/ids.ts';
-import {
-  AcknowledgeType,
-  longestClaimMs,
-  MAX_CLAIMS,
-  type PartitionClaims,
-} from '../../rpc/api/queue-service.ts';
+import { MAX_CLAIMS } from '../../rpc/api/message-limits.ts';
+import { longestClaimMs } from '../../rpc/api/queue-service.ts';
 import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
+import { AcknowledgeType, type PartitionClaims } from '../../rpc/generated/varve/v1/queue.codec.ts';
 import type { Delivery } from './delivery.ts';
 
 interface ClaimEvents {

@@ -1,15 +1,13 @@
 import type { Random } from '../../env/ports.ts';
+import { MAX_CAPACITY, WORK_VERSION, workMethod } from '../../rpc/api/queue-service.ts';
+import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
 import {
   type Acknowledgement,
   AcknowledgeType,
-  MAX_CAPACITY,
   type Reclaim,
-  WORK_VERSION,
   type WorkRequest,
   type WorkResponse,
-  workMethod,
-} from '../../rpc/api/queue-service.ts';
-import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
+} from '../../rpc/generated/varve/v1/queue.codec.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
 import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
 import { SilenceWatch } from '../cluster/silence.ts';

@@ -1,6 +1,6 @@
 import { currentScopes } from '../../env/async-scopes.ts';
 import type { SkipCondition, Timer } from '../../env/ports.ts';
-import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
+import { AcknowledgeType } from '../../rpc/generated/varve/v1/queue.codec.ts';
 import { closedError, VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
 import { type Delivery, errorText } from './delivery.ts';

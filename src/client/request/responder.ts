@@ -2,7 +2,7 @@ import { orAbort } from '../../env/abortable.ts';
 import type { Clock } from '../../env/ports.ts';
 import { unskippedMs } from '../../env/test-time.ts';
 import type { Warning } from '../../model/client-warnings.ts';
-import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
+import { AcknowledgeType } from '../../rpc/generated/varve/v1/queue.codec.ts';
 import { onceEvery } from '../../telemetry/once-every.ts';
 import type { Producer } from '../api/producer.ts';
 import type { ConsumerRecord } from '../api/records.ts';

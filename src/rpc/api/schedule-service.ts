@@ -1,35 +1,21 @@
 import { CorruptError } from '../../codec/reader.ts';
+import { scheduleRequestMessage, sizeScheduleEntry } from '../generated/varve/v1/schedule.codec.ts';
 import type {
   ListSchedulesRequest,
   ListSchedulesResponse,
   Repeat,
   ScheduleEntry,
-  ScheduleHeader,
   ScheduleRequest,
   ScheduleResponse,
 } from '../generated/varve/v1/schedule.ts';
 import type { MessageCodec, Method } from '../method.ts';
+import { generatedCodec } from '../protobuf/generated-codec.ts';
 import { reflectedCodec, reflectedRequestCodec } from '../protobuf/proto-codec.ts';
-import { ProtoTables } from '../protobuf/proto-table.ts';
 import { protoTypes } from '../protobuf/proto-types.ts';
-import {
-  boolFieldSize,
-  bytesTag,
-  type EntryCodec,
-  entriesSize,
-  integerFieldSize,
-  integerTag,
-  presentBytesFieldSize,
-  presentIntegerFieldSize,
-  requestHeapBytes,
-  textFieldSize,
-} from '../protobuf/protobuf.ts';
-import { MAX_ENTRIES } from './log-codecs.ts';
-import { headerCodec } from './plain-record-codec.ts';
-import { topicIdIn } from './topic-id.ts';
+import { requestHeapBytes } from '../protobuf/protobuf.ts';
+import { Layout } from '../protobuf/protobuf-writer.ts';
 
-// The calls of `proto/varve/v1/schedule.proto`. The codec of `ScheduleEntry` follows the rules of
-// `log-codecs.ts`.
+// The calls of `proto/varve/v1/schedule.proto`.
 
 export const MAX_SCHEDULE_REQUEST_BYTES: number = 5 * 1024 * 1024;
 /** The most bytes of key, value and headers of one record. */
@@ -51,99 +37,15 @@ export const DEFAULT_LISTED = 100;
 export const repeats = ({ cancel, repeat }: ScheduleEntry): boolean =>
   repeat !== undefined && !cancel;
 
-const repeatCodec: EntryCodec<Repeat> = {
-  size: ({ cron, timeZone, everyMs, latestOnly }) =>
-    textFieldSize(cron) +
-    textFieldSize(timeZone) +
-    integerFieldSize(everyMs) +
-    (latestOnly === undefined ? 0 : 2),
-
-  write(writer, { cron, timeZone, everyMs, latestOnly }) {
-    writer.textField(1, cron);
-    writer.textField(2, timeZone);
-    writer.integerField(3, everyMs);
-    if (latestOnly !== undefined) writer.presentIntegerField(4, Number(latestOnly));
-  },
-
-  read(reader) {
-    const repeat = {
-      cron: '',
-      timeZone: '',
-      everyMs: 0,
-      latestOnly: undefined as boolean | undefined,
-    };
-    while (reader.hasMore) {
-      const tag = reader.tag();
-      if (tag === bytesTag(1)) repeat.cron = reader.text();
-      else if (tag === bytesTag(2)) repeat.timeZone = reader.text();
-      else if (tag === integerTag(3)) repeat.everyMs = reader.int64();
-      else if (tag === integerTag(4)) repeat.latestOnly = reader.bool();
-      else reader.skip(tag);
-    }
-    return repeat;
-  },
-};
-
-const entryCodec: EntryCodec<ScheduleEntry> = {
-  size: (entry) =>
-    textFieldSize(entry.id) +
-    boolFieldSize(entry.cancel) +
-    integerFieldSize(entry.atMs) +
-    integerFieldSize(entry.delayMs) +
-    presentIntegerFieldSize(entry.partition) +
-    presentBytesFieldSize(entry.key) +
-    presentBytesFieldSize(entry.value) +
-    entriesSize(headerCodec, entry.headers) +
-    (entry.repeat === undefined ? 0 : entriesSize(repeatCodec, [entry.repeat])),
-
-  write(writer, entry) {
-    writer.textField(1, entry.id);
-    writer.boolField(2, entry.cancel);
-    writer.integerField(3, entry.atMs);
-    writer.integerField(4, entry.delayMs);
-    writer.presentIntegerField(5, entry.partition);
-    writer.presentBytesField(6, entry.key);
-    writer.presentBytesField(7, entry.value);
-    writer.entries(8, headerCodec, entry.headers);
-    if (entry.repeat !== undefined) writer.entries(9, repeatCodec, [entry.repeat]);
-  },
-
-  read(reader) {
-    const entry = {
-      id: '',
-      cancel: false,
-      atMs: 0,
-      delayMs: 0,
-      partition: undefined as number | undefined,
-      key: undefined as Uint8Array | undefined,
-      value: undefined as Uint8Array | undefined,
-      headers: [] as ScheduleHeader[],
-      repeat: undefined as Repeat | undefined,
-    };
-    while (reader.hasMore) {
-      const tag = reader.tag();
-      if (tag === bytesTag(1)) entry.id = reader.text();
-      else if (tag === integerTag(2)) entry.cancel = reader.bool();
-      else if (tag === integerTag(3)) entry.atMs = reader.int64();
-      else if (tag === integerTag(4)) entry.delayMs = reader.int64();
-      else if (tag === integerTag(5)) entry.partition = reader.int32();
-      else if (tag === bytesTag(6)) entry.key = reader.bytes();
-      else if (tag === bytesTag(7)) entry.value = reader.bytes();
-      else if (tag === bytesTag(8)) entry.headers.push(reader.entry(headerCodec));
-      else if (tag === bytesTag(9)) entry.repeat = reader.entry(repeatCodec);
-      else reader.skip(tag);
-    }
-    return entry;
-  },
-};
-
 /** The bytes of an entry in a request, without its tag and length. */
-export const scheduleEntryBytes: (entry: ScheduleEntry) => number = entryCodec.size;
+export function scheduleEntryBytes(entry: ScheduleEntry): number {
+  const layout = new Layout();
+  sizeScheduleEntry(layout, entry);
+  return layout.sizes[0]!;
+}
 
 const typeOf = protoTypes('varve/v1/schedule.proto', 'varve.v1');
-const tables = new ProtoTables(typeOf, { ScheduleEntry: entryCodec });
-const { encode, decode } = tables.codec<ScheduleRequest>('ScheduleRequest', {
-  max: { entries: MAX_ENTRIES },
+const { encode, decode } = generatedCodec(scheduleRequestMessage, {
   heapBytes: requestHeapBytes,
 });
 
@@ -155,8 +57,7 @@ const requestCodec: MessageCodec<ScheduleRequest> = {
         `${bytes.length} bytes are more than the ${MAX_SCHEDULE_REQUEST_BYTES} allowed`,
       );
     }
-    const request = decode(bytes);
-    return { ...request, topicId: topicIdIn(request.topicId) };
+    return decode(bytes);
   },
 };
 

@@ -1,7 +1,6 @@
 import { asciiName } from '../../codec/names.ts';
 import { CorruptError } from '../../codec/reader.ts';
 import { assert } from '../../model/assert.ts';
-import { toBytes } from '../plain-bytes.ts';
 
 /**
  * Protobuf's wire format, as far as this folder needs it. A message is a sequence of fields:
@@ -48,20 +47,10 @@ const TEXT_HEAP_BYTES = 24;
 /** The memory for a number in an array with spare capacity, and in our copy of the array. */
 const NUMBER_HEAP_BYTES = 20;
 
-/** The tag of a field that holds an integer, a boolean or an enum. */
-export const integerTag = (field: number): number => field << 3;
-/** The tag of a field that holds a text, bytes or a message. */
-export const bytesTag = (field: number): number => (field << 3) | WIRE_BYTES;
+export const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-/** The codec of a message that is an entry of a repeated field. */
-export interface EntryCodec<T> {
-  /** How many objects a decoded entry is charged as. By default 2: its own, and its lists. */
-  readonly heapObjects?: number;
-  size(entry: T): number;
-  write(writer: ProtobufWriter, entry: T): void;
-  /** Reads to the end of the message that the reader has entered. */
-  read(reader: ProtobufReader): T;
-}
+/** Reads a whole message, or the inner one that is the value of a field. */
+export type ReadMessage<T> = (reader: ProtobufReader) => T;
 
 /**
  * A cursor over one message from outside. It allocates nothing but its results. A result is never
@@ -161,12 +150,13 @@ export class ProtobufReader {
     return name;
   }
 
-  /** Reads the message that is the value of a field. */
-  entry<T>(codec: EntryCodec<T>): T {
-    const outer = this.enter(codec.heapObjects ?? 2);
-    const entry = codec.read(this);
-    this.leave(outer);
-    return entry;
+  /** Like `text`, but refuses a longer one. `what` names it in the error. */
+  limitedText(maxBytes: number, what: string): string {
+    const from = this.#position;
+    if (this.#length() > maxBytes)
+      throw new CorruptError(`${what} has more than ${maxBytes} bytes`);
+    this.#position = from;
+    return this.text();
   }
 
   /** Skips a text that other code will decode, and charges the memory for that. */
@@ -296,208 +286,7 @@ export class ProtobufReader {
 }
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-const utf8 = new TextEncoder();
 
-/**
- * Sizes of whole fields, tag included. As in proto3 a field with its default value is not written;
- * an element of a repeated field always is. Field numbers are below 16, so a tag is one byte.
- */
-export const integerFieldSize = (value: number): number =>
-  value === 0 ? 0 : 1 + integerSize(value);
-
-/** The size of an `optional` field. A negative number stands for "not set". */
-export const optionalIntegerFieldSize = (value: number): number =>
-  value < 0 ? 0 : 1 + integerSize(value);
-
-/** The size of an `optional` field whose value is undefined if it is not set. */
-export const presentIntegerFieldSize = (value: number | undefined): number =>
-  value === undefined ? 0 : 1 + integerSize(value);
-
-export const presentBytesFieldSize = (bytes: Uint8Array | undefined): number =>
-  bytes === undefined ? 0 : messageFieldSize(bytes.length);
-
-export function entriesSize<T>(codec: EntryCodec<T>, entries: readonly T[]): number {
-  let size = 0;
-  for (const entry of entries) size += messageFieldSize(codec.size(entry));
-  return size;
-}
-
-export const packedFieldSize = (values: readonly number[]): number =>
-  bytesFieldSize(packedSize(values));
-
-const packedSize = (values: readonly number[]): number =>
-  values.reduce((size, value) => size + integerSize(value), 0);
-
-export const boolFieldSize = (value: boolean): number => (value ? 2 : 0);
-
-export const textFieldSize = (text: string): number => bytesFieldSize(utf8Size(text));
-
-export const bytesFieldSize = (length: number): number =>
-  length === 0 ? 0 : 1 + integerSize(length) + length;
-
-export const messageFieldSize = (size: number): number => 1 + integerSize(size) + size;
-
-/** Bytes of a varint; negative numbers take ten, as protobuf extends their sign to 64 bits. */
-function integerSize(value: number): number {
-  if (value < 0) return 10;
-  let size = 1;
-  for (let rest = value; rest >= 0x80; rest /= 128) size++;
-  return size;
-}
-
-/** Half a surrogate pair is written as U+FFFD, three bytes, as `TextEncoder` does. */
-function utf8Size(text: string): number {
-  let size = text.length;
-  for (let i = 0; i < text.length; i++) {
-    const unit = text.charCodeAt(i);
-    if (unit < 0x80) continue;
-    size += unit < 0x800 ? 1 : 2;
-    // A pair of two units takes four bytes.
-    if (unit >= 0xd800 && unit < 0xdc00 && isLowSurrogate(text.charCodeAt(i + 1))) i++;
-  }
-  return size;
-}
-
-const isLowSurrogate = (unit: number): boolean => unit >= 0xdc00 && unit < 0xe000;
-
-export const SHARED_FROM_BYTES: number = 8 * 1024;
-
-/**
- * True if a piece of a message is better sent as it is than copied (`ProtobufWriter.share`). A
- * small piece is not worth it, and a small part of a large buffer would keep all of it in memory.
- */
-export const isShared = (piece: Uint8Array): boolean =>
-  piece.length >= SHARED_FROM_BYTES && piece.length * 2 >= piece.buffer.byteLength;
-
-/** Writes a message whose exact size is known, into memory that is allocated once. */
-export class ProtobufWriter {
-  readonly #bytes: Uint8Array;
-  #position = 0;
-  /** Finished pieces, and where the next one begins. */
-  readonly #pieces: Uint8Array[] = [];
-  #pieceAt = 0;
-
-  /** @param size of the message without its shared pieces */
-  constructor(size: number) {
-    // The memory is not zeroed, which would cost as much as copying the records. `finish` asserts
-    // that all of it was written.
-    this.#bytes = toBytes(Buffer.allocUnsafe(size));
-  }
-
-  integerField(field: number, value: number): void {
-    if (value === 0) return;
-    this.#byte(integerTag(field));
-    this.#integer(value);
-  }
-
-  /** Writes an `optional` field, even if it is 0. A negative number stands for "not set". */
-  optionalIntegerField(field: number, value: number): void {
-    if (value >= 0) this.presentIntegerField(field, value);
-  }
-
-  /** Writes an `optional` field, unless its value is undefined. */
-  presentIntegerField(field: number, value: number | undefined): void {
-    if (value === undefined) return;
-    this.#integer(integerTag(field));
-    this.#integer(value);
-  }
-
-  presentBytesField(field: number, bytes: Uint8Array | undefined): void {
-    if (bytes === undefined) return;
-    this.startBytes(field, bytes.length);
-    this.append(bytes);
-  }
-
-  entries<T>(field: number, codec: EntryCodec<T>, entries: readonly T[]): void {
-    for (const entry of entries) {
-      this.startBytes(field, codec.size(entry));
-      codec.write(this, entry);
-    }
-  }
-
-  packedField(field: number, values: readonly number[]): void {
-    if (values.length === 0) return;
-    this.startBytes(field, packedSize(values));
-    for (const value of values) this.#integer(value);
-  }
-
-  boolField(field: number, value: boolean): void {
-    this.integerField(field, value ? 1 : 0);
-  }
-
-  textField(field: number, text: string): void {
-    if (text.length === 0) return;
-    const size = utf8Size(text);
-    this.#byte(bytesTag(field));
-    this.#integer(size);
-    if (size === text.length) {
-      for (let i = 0; i < size; i++) this.#byte(text.charCodeAt(i));
-    } else {
-      utf8.encodeInto(text, this.#bytes.subarray(this.#position));
-      this.#position += size;
-    }
-  }
-
-  bytesField(field: number, bytes: Uint8Array): void {
-    if (bytes.length > 0) this.presentBytesField(field, bytes);
-  }
-
-  /** Begins a field of bytes, or a message, of `size` bytes, which must be written next. */
-  startBytes(field: number, size: number): void {
-    this.#byte(bytesTag(field));
-    this.#integer(size);
-  }
-
-  append(bytes: Uint8Array): void {
-    this.#bytes.set(bytes, this.#position);
-    this.#position += bytes.length;
-  }
-
-  /** Adds bytes as a piece of their own, without copying them. For `finishPieces`. */
-  share(bytes: Uint8Array): void {
-    this.#pieces.push(this.#bytes.subarray(this.#pieceAt, this.#position), bytes);
-    this.#pieceAt = this.#position;
-  }
-
-  finishPieces(): Uint8Array[] {
-    const last = this.finish().subarray(this.#pieceAt);
-    if (last.length > 0) this.#pieces.push(last);
-    return this.#pieces;
-  }
-
-  finish(): Uint8Array {
-    assert(this.#position === this.#bytes.length, 'a message has the size that was reckoned');
-    return this.#bytes;
-  }
-
-  #byte(value: number): void {
-    this.#bytes[this.#position++] = value;
-  }
-
-  #integer(value: number): void {
-    assert(Number.isSafeInteger(value), 'only safe integers are written');
-    if (value < 0) {
-      this.#negative(value);
-      return;
-    }
-    let rest = value;
-    while (rest >= 0x80) {
-      // `&` is exact beyond 32 bits, too. After one timestamp, `%` would be slow for all numbers.
-      this.#byte((rest & 0x7f) | 0x80);
-      rest = Math.floor(rest / 128);
-    }
-    this.#byte(rest);
-  }
-
-  /** Two's complement of 64 bits: nine groups of seven, and the sign. */
-  #negative(value: number): void {
-    let low = value >>> 0;
-    let high = Math.floor(value / 0x1_0000_0000) >>> 0;
-    for (let group = 0; group < 9; group++) {
-      this.#byte((low & 0x7f) | 0x80);
-      low = (low >>> 7) | (high << 25);
-      high >>>= 7;
-    }
-    this.#byte(1);
-  }
-}
+/** An inner message whose fields all have their defaults. */
+export const emptyMessage = <T>(read: ReadMessage<T>): T =>
+  read(new ProtobufReader(Uint8Array.of(0)));

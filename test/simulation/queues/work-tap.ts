@@ -1,9 +1,9 @@
 import { JobRecords } from '../../../src/broker/queues/job-records.ts';
+import { workMethod } from '../../../src/rpc/api/queue-service.ts';
 import {
   AcknowledgeType,
   type WorkResponse,
-  workMethod,
-} from '../../../src/rpc/api/queue-service.ts';
+} from '../../../src/rpc/generated/varve/v1/queue.codec.ts';
 import type { MessageStream, ServerHandlers, StreamEvents } from '../../../src/rpc/transport.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import type { BrokerWatch } from './broker-watch.ts';

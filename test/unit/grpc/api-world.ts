@@ -2,6 +2,7 @@ import { parseSettings } from '../../../src/config/parse-settings.ts';
 import { GrpcApi } from '../../../src/grpc/grpc-api.ts';
 import { grpcSettings } from '../../../src/grpc/grpc-config.ts';
 import { errorByCode } from '../../../src/model/errors.ts';
+import { fetchMethod, produceMethod } from '../../../src/rpc/api/log-service.ts';
 import type {
   FetchedPartition,
   FetchRequest,
@@ -10,8 +11,7 @@ import type {
   ProducedPartition,
   ProduceRequest,
   ProduceResponse,
-} from '../../../src/rpc/api/log-messages.ts';
-import { fetchMethod, produceMethod } from '../../../src/rpc/api/log-service.ts';
+} from '../../../src/rpc/generated/varve/v1/log.codec.ts';
 import { InProcessTransport } from '../../../src/rpc/in-process/in-process-transport.ts';
 import {
   call,

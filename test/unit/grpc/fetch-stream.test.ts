@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { Compression } from '../../../src/codec/compression.ts';
 import { BatchBuilder } from '../../../src/records/batch-builder.ts';
 import { BatchView } from '../../../src/records/batch-view.ts';
-import type { IsolationLevel } from '../../../src/rpc/api/log-messages.ts';
+import type { IsolationLevel } from '../../../src/rpc/generated/varve/v1/log.codec.ts';
 import { item } from '../broker/broker-world.ts';
 import { makeBatch } from '../log/log-world.ts';
 import { ApiWorld, MIB } from './api-world.ts';

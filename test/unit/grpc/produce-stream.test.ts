@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
-import { produceRequestCodec } from '../../../src/rpc/api/log-codecs.ts';
-import type { Acks } from '../../../src/rpc/api/log-messages.ts';
 import { produceMethod } from '../../../src/rpc/api/log-service.ts';
+import type { Acks } from '../../../src/rpc/generated/varve/v1/log.codec.ts';
 import { makeBatch } from '../log/log-world.ts';
 import { ApiWorld, MIB } from './api-world.ts';
 
@@ -136,7 +135,7 @@ test('plain records that cannot be decoded end the stream by name', async () => 
       yield cut;
     },
   };
-  const encoded = produceRequestCodec.encode({
+  const encoded = produceMethod.request.encode({
     correlationId: 1,
     acks: 1,
     timeoutMs: 0,

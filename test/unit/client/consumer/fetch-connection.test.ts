@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { FetchConnection } from '../../../../src/client/consumer/fetch-connection.ts';
 import { PrefetchBudget } from '../../../../src/client/consumer/prefetch-budget.ts';
-import { fetchRequestCodec, fetchResponseCodec } from '../../../../src/rpc/api/log-codecs.ts';
-import type { FetchRequest } from '../../../../src/rpc/api/log-messages.ts';
+import { fetchMethod } from '../../../../src/rpc/api/log-service.ts';
+import type { FetchRequest } from '../../../../src/rpc/generated/varve/v1/log.codec.ts';
 import type { Channel, RpcCode, StreamEvents } from '../../../../src/rpc/transport.ts';
 
 function setUp(totalBytes = 1000, readCommitted = false) {
@@ -14,7 +14,7 @@ function setUp(totalBytes = 1000, readCommitted = false) {
     stream: (_path: string, given: StreamEvents) => {
       events = given;
       return {
-        send: (bytes: Uint8Array) => sent.push(fetchRequestCodec.decode(bytes)) > 0,
+        send: (bytes: Uint8Array) => sent.push(fetchMethod.request.decode(bytes)) > 0,
         pause() {},
         resume() {},
         end() {},
@@ -37,7 +37,7 @@ function setUp(totalBytes = 1000, readCommitted = false) {
   });
   const receive = (correlationId: number, bytes = 0) =>
     events!.onMessage(
-      fetchResponseCodec.encode({
+      fetchMethod.response.encode({
         partitions: [1, 2].map((partition) => ({
           topic: 'orders',
           partition,

@@ -6,8 +6,11 @@ import {
   type ProduceEntry,
 } from '../../../../src/client/producer/produce-connection.ts';
 import { ProducerBatch } from '../../../../src/client/producer/producer-batch.ts';
-import { produceRequestCodec, produceResponseCodec } from '../../../../src/rpc/api/log-codecs.ts';
-import type { ProducedPartition, ProduceRequest } from '../../../../src/rpc/api/log-messages.ts';
+import { produceMethod } from '../../../../src/rpc/api/log-service.ts';
+import type {
+  ProducedPartition,
+  ProduceRequest,
+} from '../../../../src/rpc/generated/varve/v1/log.codec.ts';
 import {
   type Channel,
   RpcCode,
@@ -30,7 +33,7 @@ function setUp() {
       events = given;
       return {
         sendPieces: ([bytes]) => {
-          sent.push(produceRequestCodec.decode(bytes));
+          sent.push(produceMethod.request.decode(bytes));
           return state.keepsUp;
         },
         pause() {},
@@ -61,7 +64,7 @@ function setUp() {
     return { queue, batch, topicId: new Uint8Array(0) };
   };
   const respond = (correlationId: number, creditBytes = 0, partitions: ProducedPartition[] = []) =>
-    events!.onMessage(produceResponseCodec.encode({ correlationId, creditBytes, partitions }));
+    events!.onMessage(produceMethod.response.encode({ correlationId, creditBytes, partitions }));
   return {
     connection,
     sent,

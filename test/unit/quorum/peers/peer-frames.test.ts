@@ -2,11 +2,8 @@ import protobuf from 'protobufjs';
 import { expect, test } from 'vitest';
 import { crc32c } from '../../../../src/codec/crc32c.ts';
 import { leaderEpoch, nodeId } from '../../../../src/model/ids.ts';
-import {
-  exchangeMethod,
-  MAX_CLUSTER_ID_BYTES,
-  type PeerFrame,
-} from '../../../../src/quorum/peers/peer-frames.ts';
+import { exchangeMethod, type PeerFrame } from '../../../../src/quorum/peers/peer-frames.ts';
+import { MAX_CLUSTER_ID_BYTES } from '../../../../src/quorum/text-limits.ts';
 import type { Entry } from '../../../../src/raft/entry.ts';
 
 // Round trips and damage are in test/property/peer-frames.test.ts.

@@ -1,10 +1,6 @@
 import { expect, test } from 'vitest';
 import { leaderEpoch } from '../../../../src/model/ids.ts';
-import {
-  fromRaftFields,
-  NO_RAFT_FIELDS,
-  toRaftFields,
-} from '../../../../src/quorum/peers/raft-message-codec.ts';
+import { fromRaftFields, toRaftFields } from '../../../../src/quorum/peers/raft-message-codec.ts';
 import type { RaftMessage } from '../../../../src/raft/messages.ts';
 
 // All kinds, against protobufjs, in test/property/peer-frames.test.ts.
@@ -22,17 +18,17 @@ const append: RaftMessage = {
 };
 
 test('entries travel without their index and have it again', () => {
-  const fields = { ...NO_RAFT_FIELDS, ...toRaftFields(append) };
+  const fields = toRaftFields(append);
   expect(fields.append!.entries[1]).not.toHaveProperty('index');
   expect(fromRaftFields(fields)).toEqual(append);
 });
 
 test('no part is no message', () => {
-  expect(fromRaftFields(NO_RAFT_FIELDS)).toBeUndefined();
+  expect(fromRaftFields({ vote: undefined })).toBeUndefined();
 });
 
 test('an entry of a kind that is not known is refused, not passed over', () => {
   const entry = { kind: 3, epoch, command: new Uint8Array(0), configuration: undefined };
-  const fields = { ...NO_RAFT_FIELDS, append: { ...append, entries: [entry] } };
+  const fields = { append: { ...append, entries: [entry] } };
   expect(() => fromRaftFields(fields)).toThrow('entry 5 is of kind 3, which is not known');
 });

@@ -1,14 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { CorruptError } from '../../../../src/codec/reader.ts';
-import { AssertionError } from '../../../../src/model/assert.ts';
-import {
-  bytesTag,
-  integerFieldSize,
-  integerTag,
-  ProtobufReader,
-  ProtobufWriter,
-  textFieldSize,
-} from '../../../../src/rpc/protobuf/protobuf.ts';
+import { ProtobufReader } from '../../../../src/rpc/protobuf/protobuf.ts';
 import { bytes } from '../transport-world.ts';
 
 const reader = (...values: number[]): ProtobufReader => new ProtobufReader(bytes(...values));
@@ -55,7 +47,7 @@ describe('reading', () => {
   ])('refuses %s before it takes memory', (_name, values) => {
     expect(() => reader(...values).bytes()).toThrow(CorruptError);
     expect(() => reader(...values).enter()).toThrow(CorruptError);
-    expect(() => reader(...values).skip(bytesTag(1))).toThrow(CorruptError);
+    expect(() => reader(...values).skip((1 << 3) | 2)).toThrow(CorruptError);
   });
 
   test('gives bytes as a view', () => {
@@ -68,6 +60,13 @@ describe('reading', () => {
   test('refuses text that is not UTF-8', () => {
     expect(() => reader(2, 0xc3, 0x28).text()).toThrow('a text is not UTF-8');
     expect(reader(3, 0xe2, 0x82, 0xac).text()).toBe('€');
+  });
+
+  test('counts the limit of a text in bytes', () => {
+    expect(reader(3, 0xe2, 0x82, 0xac).limitedText(3, 'a name')).toBe('€');
+    expect(() => reader(3, 0xe2, 0x82, 0xac).limitedText(2, 'a name')).toThrow(
+      new CorruptError('a name has more than 2 bytes'),
+    );
   });
 
   test('does not let a submessage reach beyond its end', () => {
@@ -85,50 +84,5 @@ describe('reading', () => {
     expect(fields.int32()).toBe(99);
     expect(() => fields.skip(3)).toThrow('wire type 3 is not supported');
     for (const wireType of [4, 6, 7]) expect(() => fields.skip(wireType)).toThrow(CorruptError);
-  });
-});
-
-describe('writing', () => {
-  test('round trips integers of every size', () => {
-    for (let power = 0; power <= 53; power++) {
-      for (const near of [2 ** power - 1, 2 ** power, 2 ** power + 1]) {
-        for (const value of [near, -near]) {
-          if (!Number.isSafeInteger(value) || value === 0) continue;
-          const writer = new ProtobufWriter(integerFieldSize(value));
-          writer.integerField(3, value);
-          const back = new ProtobufReader(writer.finish());
-          expect(back.tag()).toBe(integerTag(3));
-          expect(back.int64()).toBe(value);
-          expect(back.hasMore).toBe(false);
-        }
-      }
-    }
-  });
-
-  test.each(['a', 'é', '€', '😀', 'a😀é', '\ud800', '\ud800a', 'a\udc00', '\ud800\ud800\udc00'])(
-    'reckons the size of %j',
-    (text) => {
-      const writer = new ProtobufWriter(textFieldSize(text));
-      writer.textField(1, text);
-      const back = new ProtobufReader(writer.finish());
-      back.tag();
-      expect(back.text()).toBe(text.toWellFormed());
-    },
-  );
-
-  test('leaves default values out', () => {
-    const writer = new ProtobufWriter(0);
-    writer.integerField(1, 0);
-    writer.textField(2, '');
-    writer.bytesField(3, bytes());
-    writer.boolField(4, false);
-    expect(writer.finish()).toEqual(bytes());
-  });
-
-  test('asserts that the reckoned size was right, and that integers are safe', () => {
-    expect(() => new ProtobufWriter(1).finish()).toThrow(AssertionError);
-    expect(() => new ProtobufWriter(20).integerField(1, 2 ** 53)).toThrow(AssertionError);
-    expect(() => new ProtobufWriter(20).integerField(1, Number.NaN)).toThrow(AssertionError);
-    expect(() => new ProtobufWriter(20).integerField(1, 1.5)).toThrow(AssertionError);
   });
 });

@@ -1,11 +1,7 @@
 import protobuf from 'protobufjs';
 import { expect, test } from 'vitest';
 import { CorruptError } from '../../../../src/codec/reader.ts';
-import {
-  fetchRequestCodec,
-  fetchResponseCodec,
-  produceRequestCodec,
-} from '../../../../src/rpc/api/log-codecs.ts';
+import { fetchMethod, produceMethod } from '../../../../src/rpc/api/log-service.ts';
 import { MAX_SUBMESSAGES } from '../../../../src/rpc/protobuf/protobuf.ts';
 import { loadProto } from '../../../support/load-proto.ts';
 
@@ -20,26 +16,26 @@ test('entries inside entries are bounded all together', () => {
     for (let i = 0; i < count; i++) writer.uint32((4 << 3) | 2).bytes(partition);
     return writer.finish();
   };
-  expect(produceRequestCodec.decode(request(20)).partitions).toHaveLength(20);
-  expect(() => produceRequestCodec.decode(request(30))).toThrow(
+  expect(produceMethod.request.decode(request(20)).partitions).toHaveLength(20);
+  expect(() => produceMethod.request.decode(request(30))).toThrow(
     `more than ${MAX_SUBMESSAGES} messages are inside one`,
   );
 });
 
 test('the last of a field given twice counts', () => {
-  const once = produceRequestCodec.encode({
+  const once = produceMethod.request.encode({
     correlationId: 1,
     acks: 1,
     timeoutMs: 5,
     partitions: [],
   });
-  const again = produceRequestCodec.encode({
+  const again = produceMethod.request.encode({
     correlationId: 2,
     acks: 2,
     timeoutMs: 0,
     partitions: [],
   });
-  expect(produceRequestCodec.decode(Buffer.concat([once, again]))).toEqual({
+  expect(produceMethod.request.decode(Buffer.concat([once, again]))).toEqual({
     correlationId: 2,
     acks: 2,
     timeoutMs: 5,
@@ -52,18 +48,18 @@ test('a known number with another wire type is an unknown field', () => {
     .uint32((1 << 3) | 2)
     .string('x')
     .finish();
-  expect(produceRequestCodec.decode(wrong).correlationId).toBe(0);
+  expect(produceMethod.request.decode(wrong).correlationId).toBe(0);
 });
 
 test('records are a view into the message, not a copy', () => {
   const records = new Uint8Array(1000).fill(7);
-  const encoded = produceRequestCodec.encode({
+  const encoded = produceMethod.request.encode({
     correlationId: 1,
     acks: 1,
     timeoutMs: 0,
     partitions: [{ topic: 't', partition: 0, topicId: new Uint8Array(0), records }],
   });
-  const decoded = produceRequestCodec.decode(encoded).partitions[0]!.records;
+  const decoded = produceMethod.request.decode(encoded).partitions[0]!.records;
   expect(decoded).toEqual(records);
   expect(decoded.buffer).toBe(encoded.buffer);
 });
@@ -72,7 +68,7 @@ test('numbers beyond 2^53 are refused, not rounded', () => {
   const type = root.lookupType('varve.v1.FetchResponse');
   const message = type.fromObject({ partitions: [{ highWatermark: '9007199254740993' }] });
   const encoded = type.encode(message).finish();
-  expect(() => fetchResponseCodec.decode(encoded)).toThrow('a 64-bit number is beyond 2^53');
+  expect(() => fetchMethod.response.decode(encoded)).toThrow('a 64-bit number is beyond 2^53');
 });
 
 test('a reader of ten thousand partitions can say so in one request', () => {
@@ -85,7 +81,7 @@ test('a reader of ten thousand partitions can say so in one request', () => {
     stops: [],
     positions: Array.from({ length: 10_000 }, (_, partition) => ({ ...position, partition })),
   } as const;
-  const decoded = fetchRequestCodec.decode(fetchRequestCodec.encode(request));
+  const decoded = fetchMethod.request.decode(fetchMethod.request.encode(request));
   expect(decoded.positions).toHaveLength(10_000);
 });
 
@@ -94,13 +90,13 @@ test('many small parts are refused before they take memory', () => {
   for (let i = 0; i < 3; i++) entry.uint32((4 << 3) | 2).bytes(new Uint8Array(1));
   const request = protobuf.Writer.create();
   for (let i = 0; i < 10_000; i++) request.uint32((4 << 3) | 2).bytes(entry.finish());
-  expect(() => produceRequestCodec.decode(request.finish())).toThrow('too many parts');
+  expect(() => produceMethod.request.decode(request.finish())).toThrow('too many parts');
 });
 
 test('groups are refused', () => {
   for (const wireType of [3, 4, 6, 7]) {
     const encoded = new Uint8Array([(15 << 3) | wireType, 0]);
-    expect(() => produceRequestCodec.decode(encoded)).toThrow(CorruptError);
+    expect(() => produceMethod.request.decode(encoded)).toThrow(CorruptError);
   }
 });
 
@@ -111,11 +107,11 @@ test('large records are handed on as they are, unless they would keep much large
   const marks = { highWatermark: 3, lastStableOffset: 3, logStartOffset: 0 };
   const records = [new Uint8Array([5]), large, part, new Uint8Array([6]), large];
   const message = { partitions: [{ ...place, ...marks, records }] };
-  const pieces = fetchResponseCodec.encodePieces!(message);
+  const pieces = fetchMethod.response.encodePieces!(message);
   expect(pieces.filter((piece) => piece === large)).toHaveLength(2);
   expect(pieces.some(({ buffer }) => buffer === part.buffer)).toBe(false);
-  expect(Buffer.concat(pieces).equals(fetchResponseCodec.encode(message))).toBe(true);
-  const [read] = fetchResponseCodec.decode(Buffer.concat(pieces)).partitions;
+  expect(Buffer.concat(pieces).equals(fetchMethod.response.encode(message))).toBe(true);
+  const [read] = fetchMethod.response.decode(Buffer.concat(pieces)).partitions;
   expect(Buffer.concat(read!.records).equals(Buffer.concat(records))).toBe(true);
 });
 
@@ -128,7 +124,7 @@ test('a produce request shares its large batches', () => {
     records,
   }));
   const message = { correlationId: 1, acks: 1, timeoutMs: 5, partitions };
-  const pieces = produceRequestCodec.encodePieces(message);
+  const pieces = produceMethod.request.encodePieces(message);
   expect(pieces.filter((piece) => piece === large)).toHaveLength(2);
-  expect(Buffer.concat(pieces).equals(produceRequestCodec.encode(message))).toBe(true);
+  expect(Buffer.concat(pieces).equals(produceMethod.request.encode(message))).toBe(true);
 });

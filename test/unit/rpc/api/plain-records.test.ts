@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { produceRequestCodec } from '../../../../src/rpc/api/log-codecs.ts';
-import type { PlainRecord } from '../../../../src/rpc/api/log-messages.ts';
+import { produceMethod } from '../../../../src/rpc/api/log-service.ts';
+import type { PlainRecord } from '../../../../src/rpc/generated/varve/v1/log.codec.ts';
 import { bytes } from '../transport-world.ts';
 
 function roundTrip(plainRecords: readonly PlainRecord[]): readonly PlainRecord[] {
   const partition = { topic: 't', partition: 0, topicId: bytes(), records: bytes(), plainRecords };
   const request = { correlationId: 1, acks: 1, timeoutMs: 0, partitions: [partition] } as const;
-  const decoded = produceRequestCodec.decode(produceRequestCodec.encode(request));
+  const decoded = produceMethod.request.decode(produceMethod.request.encode(request));
   return [...decoded.partitions[0]!.plainRecords!];
 }
 

@@ -50,6 +50,23 @@ export default async function contents() {
     run(app(), process.execPath, ['--input-type=module', '-e', program]);
   });
 
+  await check('a client knows no test runner, and compiles no code from text', () => {
+    const program = `
+      import assert from 'node:assert';
+      import { registerHooks } from 'node:module';
+      let code = '';
+      registerHooks({ load(url, context, next) {
+        const loaded = next(url, context);
+        if (url.includes('/varve/dist/')) code += loaded.source;
+        return loaded;
+      } });
+      const { connect } = await import('varve/client');
+      await assert.rejects(connect({ brokers: ['127.0.0.1:1'] }), { code: 'NETWORK_EXCEPTION' });
+      assert(code.includes('function connect('));
+      assert.equal(/\\b(jest|vitest|sinon|node:test|node:vm|new Function)\\b/i.exec(code)?.[0], undefined);`;
+    run(app(), process.execPath, ['--input-type=module', '-e', program]);
+  });
+
   await check('a Git address installs a package that works', () => {
     const bare = join(work, 'varve.git');
     run(work, 'git', ['clone', '--quiet', '--bare', root, bare]);

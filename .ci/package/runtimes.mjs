@@ -14,6 +14,9 @@ export default async function runtimes() {
     await check(`${name}: a service works with a broker on disk`, () =>
       start('service.mjs', `${name}-data`),
     );
+    await check(`${name}: a server and a client work without the test kit`, () =>
+      start('without-testing.mjs', `${name}-alone`),
+    );
     await check(`${name}: import and require give the same classes`, () => start('one-copy.cjs'));
   }
 }

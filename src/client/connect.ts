@@ -4,9 +4,9 @@ import { NodeRandom } from '../env/node-random.ts';
 import { NodeTimers } from '../env/node-timers.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import { warnProcess } from '../env/process-warning.ts';
-import { loadHttp2PastFakes } from '../env/real-time.ts';
 import { uncaughtErrors } from '../env/uncaught-errors.ts';
 import { GrpcConnector } from '../rpc/grpc/grpc-connector.ts';
+import { requireRunningTimers } from '../rpc/grpc/grpc-library.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import type { Client, ConnectOptions } from './api/client.ts';
 import { type ClientPorts, openClient } from './client.ts';
@@ -50,7 +50,7 @@ export async function connectWith(
   { takesAnyCluster }: Pick<ClientPorts, 'takesAnyCluster'> = {},
 ): Promise<Client> {
   onlyKnown('`connect`', options, names);
-  loadHttp2PastFakes();
+  await requireRunningTimers();
   // Half of a reader's time goes into checksums without it.
   useNativeCrc32c();
   const logger = unfailingLogger(options.logger ?? warningLogger(warnProcess));

@@ -1,7 +1,5 @@
-import { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { scheduler } from 'node:timers/promises';
-import { runInThisContext } from 'node:vm';
 
 /** Node's timers and its monotonic clock. */
 export interface RealTime {
@@ -15,90 +13,22 @@ export interface RealTime {
   monotonicMs(): number;
 }
 
-/**
- * Sinon's fakes, which vitest and jest use, have a `clock`. Jest's legacy fakes are mock functions,
- * and those of node:test are bound private methods. Wrappers of tracing libraries are none of
- * these.
- */
-const isFake = (fn: { readonly name: string }): boolean =>
-  'clock' in fn || '_isMockFunction' in fn || fn.name.startsWith('bound #');
-
-/** Whether a test has replaced some of the global timers. */
-export const areTimersFake = (): boolean =>
-  [setTimeout, setInterval, setImmediate, queueMicrotask, process.nextTick].some(isFake);
-
-/** Bound functions and proxies print as native code, too, but without a name. */
-export const isDateFake = (): boolean =>
-  !/^function now\(\) \{\s*\[native code\]/.test(`${Date.now}`);
+/** Global, because a test may load Varve again after it has imported `varve/testing`. */
+const GIVEN = Symbol.for('varve.real-time');
 
 /**
- * Whether this code runs in a test of vitest, jest or node:test, which may fake the timers at any
- * time.
+ * The timers as they were when Varve was loaded, or those that `varve/testing` has given. Sockets
+ * run in real time, so the timeouts and heartbeats on them must, too.
  */
-export function isInTestRunner(): boolean {
-  const { moduleLoadList = [] } = process as { moduleLoadList?: readonly string[] };
-  return (
-    Symbol.for('$$jest-matchers-object') in globalThis ||
-    moduleLoadList.includes('NativeModule test')
-  );
-}
+export const realTime: RealTime = { ...(Reflect.get(globalThis, GIVEN) ?? globalTime()) };
 
-/**
- * Node's own streams call `process.nextTick`, so no socket works while that is fake. Jest fakes it
- * only on its copy of `process`, which does no harm.
- */
-export function checkNextTick(): void {
-  if (!('clock' in process.nextTick && 'clock' in realProcess().nextTick)) return;
-  throw new Error(
-    "fake timers have replaced process.nextTick, without which Node's sockets do not work: take 'nextTick' out of `toFake`",
-  );
-}
-
-const realProcess = (): NodeJS.Process => runInThisContext('process');
-
-/** A fake hides the method of the prototype. Bun has none there. */
-const monotonicMs: () => number = (Object.getPrototypeOf(performance).now ?? performance.now).bind(
-  performance,
-);
-
-/**
- * Time that passes whatever a test does to the global timers. Fake timers that come later replace
- * the globals, and not these. Sockets run in real time, so the timeouts and heartbeats on them
- * must, too.
- */
-export const realTime: RealTime = areTimersFake() ? behindFakes() : fromGlobals();
-
-// A server may load grpc-js at any time from now on.
-loadHttp2PastFakes();
-
-/**
- * Node's HTTP/2 takes its timers from `node:timers` when it is first loaded, and would keep fakes
- * for ever. Call this before anything loads grpc-js.
- */
-export function loadHttp2PastFakes(): void {
-  if (!areTimersFake()) return;
-  const timers = process.getBuiltinModule('node:timers');
-  const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate } = realTime;
-  const real = { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate };
-  const fakes = Object.fromEntries(
-    Object.keys(real).map((name) => [name, Reflect.get(timers, name)]),
-  );
-  Object.assign(timers, real);
-  try {
-    process.getBuiltinModule('node:http2');
-  } finally {
-    Object.assign(timers, fakes);
-  }
-}
-
-/** Loads Node's HTTP/2 now, so that later fakes cannot reach it. */
-export function loadHttp2(): void {
-  loadHttp2PastFakes();
-  process.getBuiltinModule('node:http2');
+export function giveRealTime(time: RealTime): void {
+  Reflect.set(globalThis, GIVEN, time);
+  Object.assign(realTime, time);
 }
 
 /** Bound, because Deno refuses any other `this`. */
-function fromGlobals(): RealTime {
+export function globalTime(): RealTime {
   return {
     setTimeout: setTimeout.bind(globalThis),
     clearTimeout: clearTimeout.bind(globalThis),
@@ -107,48 +37,21 @@ function fromGlobals(): RealTime {
     setImmediate: setImmediate.bind(globalThis),
     queueMicrotask: queueMicrotask.bind(globalThis),
     nextTick: process.nextTick.bind(process),
-    monotonicMs,
+    monotonicMs: performance.now.bind(performance),
   };
 }
 
-type Callback = (...args: unknown[]) => void;
+/** One is enough for a working timer. The others leave room for a runtime with another order. */
+const PROBED_TURNS = 10;
 
-type TimeoutClass = new (
-  fn: Callback,
-  ms: number,
-  args: unknown[],
-  repeats: boolean,
-  keepsProcess: boolean,
-) => NodeJS.Timeout;
-
-/** Builds the timers from parts of Node that no fake replaces. Fakes patch `node:timers`, too. */
-function behindFakes(): RealTime {
-  const Timeout = timeoutClass();
-  const outer = realProcess();
-  const start =
-    (repeats: boolean) =>
-    (fn: Callback, ms: number, ...args: unknown[]) =>
-      new Timeout(fn, ms, args, repeats, true).refresh();
-  const clear = (timer: NodeJS.Timeout | undefined): void => void timer?.close();
-  return {
-    setTimeout: start(false),
-    setInterval: start(true),
-    clearTimeout: clear,
-    clearInterval: clear,
-    monotonicMs,
-    setImmediate: (fn: Callback, ...args: unknown[]) =>
-      void scheduler.yield().then(() => fn(...args)),
-    queueMicrotask: (fn) => void Promise.resolve().then(fn),
-    nextTick: (...args) => outer.nextTick(...args),
-  };
-}
-
-/** Node does not export the class of its timers, but a socket with a timeout holds one. */
-function timeoutClass(): TimeoutClass {
-  const socket = new Socket().setTimeout(1);
-  const fields = Object.getOwnPropertySymbols(socket).map((key) => Reflect.get(socket, key));
-  const timer = fields.find((field) => typeof field?.refresh === 'function');
-  socket.setTimeout(0);
-  if (timer !== undefined) return timer.constructor;
-  throw new Error('Varve needs the real timers: import it before the test installs fake timers');
+/**
+ * Whether the global timers and those of `realTime` fire while the event loop goes on. Their
+ * identity would not tell, as tracing libraries wrap them.
+ */
+export async function doTimersRun(): Promise<boolean> {
+  let pending = 2;
+  setImmediate(() => pending--);
+  realTime.setImmediate(() => pending--);
+  for (let turn = 0; turn < PROBED_TURNS && pending > 0; turn++) await scheduler.yield();
+  return pending === 0;
 }

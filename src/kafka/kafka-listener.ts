@@ -181,7 +181,7 @@ export class KafkaListener {
   }
 }
 
-interface SocketHandle {
+interface HandleInternals {
   /** False while Node has stopped it for a full buffer. */
   readonly reading: boolean;
   readStart(): void;
@@ -192,8 +192,8 @@ interface SocketHandle {
  * The handle of a socket that Node wants to read. `pause` still reads up to two chunks, so only the
  * handle can leave all bytes in the kernel. Node's HTTP server stops its sockets in the same way.
  */
-function handleOf(socket: Socket): SocketHandle | undefined {
-  const { _handle: handle } = socket as { _handle?: SocketHandle | null };
+function handleOf(socket: Socket): HandleInternals | undefined {
+  const { _handle: handle } = socket as { _handle?: HandleInternals | null };
   return socket.readable && handle?.reading ? handle : undefined;
 }
 

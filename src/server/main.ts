@@ -6,6 +6,7 @@ import { useNativeCrc32c } from '../codec/crc32c.ts';
 import { type GivenSettings, parseSettings } from '../config/parse-settings.ts';
 import { nodeEnv } from '../env/node-env.ts';
 import { logSettings } from '../log/log-config.ts';
+import { requireRunningTimers } from '../rpc/grpc/grpc-library.ts';
 import { GrpcTransport } from '../rpc/grpc/grpc-transport.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { pinoLogger } from '../telemetry/pino-logger.ts';
@@ -72,6 +73,7 @@ export interface RunningServer extends AsyncDisposable {
  * damaged, if a port is taken, or if a listener would be open to strangers
  */
 export async function startServer(options: StartServerOptions): Promise<RunningServer> {
+  await requireRunningTimers();
   useNativeCrc32c();
   const env = nodeEnv();
   const logger = unfailingLogger(

@@ -1,9 +1,10 @@
 // biome-ignore-all lint/performance/noBarrelFile: this is what `varve/testing` exports
 
 import '../env/supported-node.ts';
-// Before grpc-js: see `loadHttp2PastFakes`.
-import '../env/real-time.ts';
-import { expectFakeTimers } from '../rpc/grpc/grpc-library.ts';
+import { giveRealTime } from '../env/real-time.ts';
+import { giveGrpcLibrary } from '../rpc/grpc/grpc-library.ts';
+import { timePastFakes } from './fake-timers.ts';
+import { realTimeGrpc } from './real-time-grpc.ts';
 
 export type { CaughtUpOptions } from './caught-up.ts';
 export { startBroker, TestBroker, type TestBrokerOptions } from './test-broker.ts';
@@ -11,5 +12,6 @@ export type { SkipOptions } from './test-clock.ts';
 export { startCluster, type TestCluster, type TestClusterOptions } from './test-cluster.ts';
 export type { AdminAuth, TestOptions, TestTopics } from './test-options.ts';
 
-// A test may install them at any time, also while a broker runs.
-expectFakeTimers();
+// A test may install fake timers at any time, also while a broker runs.
+giveRealTime(timePastFakes());
+giveGrpcLibrary(realTimeGrpc());

@@ -2,7 +2,8 @@ import { argumentError } from '../client/errors.ts';
 import { onlyKnown, wholeNumber } from '../client/options.ts';
 import { NodeClock } from '../env/node-clock.ts';
 import type { Clock, SkipCondition, TestTime, Timer, Timers } from '../env/ports.ts';
-import { isDateFake, realTime } from '../env/real-time.ts';
+import { realTime } from '../env/real-time.ts';
+import { isDateFake } from './fake-timers.ts';
 import { waitUntil } from './wait-until.ts';
 
 /** Far more than a skip takes, because parallel tests may share the machine. */

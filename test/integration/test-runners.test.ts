@@ -52,12 +52,13 @@ test.concurrent.for(['before', 'after'])(
 );
 
 test.concurrent.for(['before', 'after'])(
-  'the client alone works under node:test, with fakes from %s `connect`',
+  '`connect` of the client works under node:test, with fakes from %s it',
   async (when, { expect }) => {
     await using broker = await testing.startBroker({ topics: { t: 1 } });
     const { code, stdout } = await run(`
     import { mock } from 'node:test';
     import { connect } from ${CLIENT};
+    import ${TESTING};
     if (${when === 'before'}) mock.timers.enable();
     const client = await connect({ brokers: ['${broker.address}'] });
     if (${when === 'after'}) mock.timers.enable();
@@ -67,23 +68,73 @@ test.concurrent.for(['before', 'after'])(
   },
 );
 
-test.concurrent('where fakes cannot work, a call fails at once and says what to do', async ({
+test.concurrent('a client that was loaded under fakes works once `varve/testing` is imported', async ({
+  expect,
+}) => {
+  const { code, stdout } = await run(`
+    import { mock } from 'node:test';
+    mock.timers.enable();
+    const { connect } = await import(${CLIENT});
+    const broker = await (await import(${TESTING})).startBroker({ topics: { t: 1 } });
+    const client = await connect({ brokers: [broker.address] });
+    console.log((await client.producer().send({ topic: 't', value: null })).offset);
+    await client.close();
+    await broker.close();`);
+  expect({ code, stdout }).toEqual({ code: 0, stdout: '0\n' });
+});
+
+test.concurrent.for(['before', 'after'])(
+  'without `varve/testing`, `connect` says what to do about fakes from %s the import',
+  async (when, { expect }) => {
+    await using broker = await testing.startBroker();
+    const { code, stdout } = await run(`
+    import { mock } from 'node:test';
+    if (${when === 'before'}) mock.timers.enable();
+    const { connect } = await import(${CLIENT});
+    if (${when === 'after'}) mock.timers.enable();
+    console.log(await connect({ brokers: ['${broker.address}'] }).catch(String));`);
+    expect({ code, stdout }).toEqual({
+      code: 0,
+      stdout: expect.stringContaining("import 'varve/testing' first"),
+    });
+  },
+);
+
+test.concurrent('without `varve/testing`, `startServer` refuses fakes, too', async ({ expect }) => {
+  const { stdout } = await run(`
+    import { mock } from 'node:test';
+    import { startServer } from ${url('../../src/server/main.ts')};
+    mock.timers.enable();
+    console.log(await startServer({}).catch(String));`);
+  expect(stdout).toContain("import 'varve/testing' first");
+});
+
+test.concurrent('timers that a tracing library wraps are no fakes', async ({ expect }) => {
+  await using broker = await testing.startBroker({ topics: { t: 1 } });
+  const { code, stdout } = await run(`
+    import { connect } from ${CLIENT};
+    const real = setImmediate;
+    globalThis.setImmediate = (fn, ...args) => real(() => fn(...args));
+    await using client = await connect({ brokers: ['${broker.address}'] });
+    console.log((await client.producer().send({ topic: 't', value: null })).offset);`);
+  expect({ code, stdout }).toEqual({ code: 0, stdout: '0\n' });
+});
+
+test.concurrent('with a fake `nextTick`, a call fails at once and says what to do', async ({
   expect,
 }) => {
   await using broker = await testing.startBroker();
   const { stdout } = await run(`
     import { connect } from ${CLIENT};
+    import ${TESTING};
     const client = await connect({ brokers: ['${broker.address}'] });
-    const fake = () => Object.assign(() => {}, { clock: {} });
-    for (const [owner, name] of [[globalThis, 'setImmediate'], [process, 'nextTick']]) {
-      const real = owner[name];
-      owner[name] = fake();
-      const error = await client.admin().listTopics().catch((error) => error);
-      owner[name] = real;
-      console.log(error.message);
-    }
+    const real = process.nextTick;
+    process.nextTick = Object.assign(() => {}, { clock: {} });
+    const error = await client.admin().listTopics().catch((error) => error);
+    process.nextTick = real;
+    console.log(error.message);
     await client.close();`);
-  expect(stdout).toMatch(/import 'varve\/testing' before the client connects.*\n.*out of `toFake`/);
+  expect(stdout).toContain('out of `toFake`');
 });
 
 test.concurrent('clients that a test forgets let the process end, and return to their broker', async ({

@@ -12,6 +12,9 @@ interface Ban {
 
 const EDGE_MODULES = ['env', 'server', 'cli', 'testing'];
 
+/** It looks at the global timers and `Date`, to tell whether a test has replaced them. */
+const FAKE_TIMERS = 'src/testing/fake-timers.ts';
+
 /** Everything nondeterministic enters through `env/`: a ban missing here breaks the simulation. */
 export const bans: readonly Ban[] = [
   ban('Date.now', /\bDate\s*\.\s*now\b/g, 'env.clock.wallMs'),
@@ -45,6 +48,7 @@ function ban(name: string, pattern: RegExp, instead: string): Ban {
 /** Banned code outside the modules that may, and anything asynchronous in pure modules. */
 export function checkBannedCalls(files: readonly SourceFile[]): string[] {
   return files.flatMap((file) => {
+    if (file.path === FAKE_TIMERS) return [];
     const code = codeOnly(file.text);
     const module = moduleOf(file.path) ?? '';
     const findings = bans

@@ -123,8 +123,12 @@ export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
       ...['node:perf_hooks', 'node:readline', 'node:tty', 'node:v8', 'node:vm'],
     ],
   ],
-  // A test broker has its files in memory, but reads the file for `apply` from the disk.
-  ['testing', ['node:fs', 'node:net']],
+  // A test broker has its files in memory, but reads the file for `apply` from the disk. The
+  // others get past fake timers.
+  [
+    'testing',
+    ['node:fs', 'node:module', 'node:net', 'node:perf_hooks', 'node:timers/promises', 'node:vm'],
+  ],
 ]);
 
 /** Imports that break the layers, lead out of `src/` or into no known module. */

@@ -45,7 +45,7 @@ import {
   useAssembler,
   writeMessage,
 } from './grpc-internals.ts';
-import { checkedGrpcLibrary, checkTimers, type GrpcLibrary } from './grpc-library.ts';
+import { type GrpcLibrary, grpcLibrary } from './grpc-library.ts';
 import { fromGrpcStatus } from './grpc-status.ts';
 import { CLIENT_WINDOW_BYTES, windowOf } from './receive-window.ts';
 import { SendGauge } from './send-gauge.ts';
@@ -77,7 +77,7 @@ export interface ConnectionEnv {
 
 /** One HTTP/2 connection of a `GrpcChannel`. It reconnects after a failure. */
 export class GrpcConnection implements Channel {
-  readonly #grpc = checkedGrpcLibrary();
+  readonly #grpc = grpcLibrary();
   readonly #clock: Pick<Clock, 'wallMs' | 'test'>;
   readonly #timers: Timers;
   readonly #reportUnexpected: (error: unknown) => void;
@@ -96,6 +96,7 @@ export class GrpcConnection implements Channel {
   #closed = false;
 
   constructor(address: string, options: ConnectOptions, env: ConnectionEnv) {
+    this.#grpc.checkTimers?.();
     this.#clock = this.#grpc.clock ?? env.clock;
     this.#timers = env.timers;
     this.#reportUnexpected = env.reportUnexpected;
@@ -132,7 +133,7 @@ export class GrpcConnection implements Channel {
     if (this.#closed) throw new RpcError({ ...CHANNEL_CLOSED, neverSent: true });
     const metadata = this.#metadata(options);
     if (metadata === undefined) throw new RpcError(this.#exposure!);
-    checkTimers(this.#grpc);
+    this.#grpc.checkTimers?.();
     this.#thaw.look();
     const result = Promise.withResolvers<Uint8Array>();
     const done = Promise.withResolvers<void>();

@@ -2,7 +2,7 @@ import type { Clock, Timers } from '../../env/ports.ts';
 import { CallMultiplexer } from '../multiplex/call-multiplexer.ts';
 import type { Channel, ConnectOptions, Transport } from '../transport.ts';
 import { GrpcChannel } from './grpc-channel.ts';
-import { loadGrpcLibrary } from './grpc-library.ts';
+import { grpcLibrary } from './grpc-library.ts';
 
 export interface GrpcTransportSettings {
   /**
@@ -23,7 +23,7 @@ export class GrpcConnector implements Pick<Transport, 'connect'> {
     this.#clock = env.clock;
     this.timers = env.timers;
     // Now, so that loading it counts against no time limit of a call or an election.
-    loadGrpcLibrary();
+    grpcLibrary();
   }
 
   connect(address: string, options: ConnectOptions): Channel {

@@ -18,14 +18,14 @@ import type {
 import { totalLength } from '../../codec/pieces.ts';
 import type { Timers } from '../../env/ports.ts';
 import { realTime } from '../../env/real-time.ts';
-import { joined, toBuffer } from '../plain-bytes.ts';
+import { toBuffer } from '../plain-bytes.ts';
 import type { ListenOptions } from '../transport.ts';
 import { FRAME_BYTES, MessageAssembler } from './message-assembler.ts';
 
 /**
- * Features that Varve needs and grpc-js 1.14 does not offer, reached through its private fields.
- * Each function checks the fields first, and returns false or nothing where grpc-js has changed;
- * tests then fail. So package.json allows only the version that is tested.
+ * Features that Varve needs and grpc-js does not offer, reached through its private fields. They
+ * are used without checks, as `grpc-library.ts` loads only the version that is tested. README.md
+ * lists each name with its test.
  */
 
 /** The `http2.Server` that grpc-js makes for an address. */
@@ -36,9 +36,9 @@ export type SocketServer = Pick<
   // Only a TLS server has this.
   Partial<Pick<Http2SecureServer, 'setSecureContext'>>;
 
-interface ServerFields {
-  commonServerOptions?: ServerOptions & { handshakeTimeout?: number; rejectUnauthorized?: boolean };
-  createHttp2Server?: (credentials: unknown) => SocketServer;
+interface ServerInternals {
+  commonServerOptions: ServerOptions;
+  createHttp2Server: (credentials: unknown) => SocketServer;
 }
 
 /**
@@ -68,11 +68,10 @@ export function setUpSessions(
     takesManyResets,
   }: Pick<ListenOptions, 'handshakeTimeoutMs' | 'takesManyResets' | 'isCertificateOptional'>,
   onServer: (server: SocketServer) => void,
-): boolean {
-  const fields = server as unknown as ServerFields;
+): void {
+  const fields = server as unknown as ServerInternals;
   const options = fields.commonServerOptions;
   const create = fields.createHttp2Server;
-  if (options === undefined || create === undefined) return false;
   Object.assign(options, PROTOCOL_LIMITS, takesManyResets ? MANY_RESETS : {}, {
     handshakeTimeout: handshakeTimeoutMs,
     unknownProtocolTimeout: handshakeTimeoutMs,
@@ -87,15 +86,17 @@ export function setUpSessions(
     onServer(http2Server);
     return http2Server;
   };
-  return true;
 }
 
-interface CallFields {
-  decoder?: { write?(data: Buffer): Buffer[] };
-  readonly stream?: ServerHttp2Stream;
-  checkCancelled?(): boolean;
-  maybeSendMetadata?(): void;
+interface CallInternals {
+  decoder: { write(data: Buffer): Buffer[] };
+  readonly stream: ServerHttp2Stream;
+  checkCancelled(): boolean;
+  maybeSendMetadata(): void;
 }
+
+const fieldsOf = (call: ServerInterceptingCallInterface): CallInternals =>
+  call as unknown as CallInternals;
 
 const HTTP2_CANCEL = 8;
 
@@ -103,16 +104,13 @@ const HTTP2_CANCEL = 8;
 export function replaceDecoder(
   call: ServerInterceptingCallInterface,
   intake: { write(data: Buffer): Buffer[] },
-): boolean {
-  const fields = call as unknown as CallFields;
-  if (fields.decoder?.write === undefined) return false;
-  fields.decoder = intake;
-  return true;
+): void {
+  fieldsOf(call).decoder = intake;
 }
 
 /** The HTTP/2 stream of a server's call. */
 export const streamOf = (call: ServerInterceptingCallInterface): ServerHttp2Stream =>
-  (call as unknown as CallFields).stream!;
+  fieldsOf(call).stream;
 
 /** Shorter messages are copied into one buffer, which costs less than sending a second one. */
 const SMALL_MESSAGE_BYTES = 4096;
@@ -125,17 +123,11 @@ export function sendMessage(
   call: ServerInterceptingCallInterface,
   pieces: readonly Uint8Array[],
   sent: () => void,
-): boolean {
-  const { stream, checkCancelled, maybeSendMetadata } = call as unknown as CallFields;
-  const isKnown = stream?.cork !== undefined && checkCancelled !== undefined;
-  if (!isKnown || maybeSendMetadata === undefined) {
-    call.sendMessage?.(joined(pieces), sent);
-    return false;
-  }
-  if (checkCancelled.call(call)) return true;
-  maybeSendMetadata.call(call);
-  writeMessage(stream, pieces, sent);
-  return true;
+): void {
+  const fields = fieldsOf(call);
+  if (fields.checkCancelled()) return;
+  fields.maybeSendMetadata();
+  writeMessage(fields.stream, pieces, sent);
 }
 
 /**
@@ -143,21 +135,28 @@ export function sendMessage(
  * done that.
  */
 export function isBrokenOff(call: ServerInterceptingCallInterface): boolean {
-  const { stream } = call as unknown as CallFields;
-  return stream !== undefined && (stream.aborted || stream.closed || stream.destroyed);
+  const { aborted, closed, destroyed } = streamOf(call);
+  return aborted || closed || destroyed;
 }
 
-/** The layers of a client's call, from the outside in. */
-interface ClientCallFields {
-  readonly call?: ClientCallFields;
-  readonly child?: ClientCallFields | null;
-  readonly underlyingCalls?: readonly ClientCallFields[];
-  readonly http2Stream?: Http2Stream;
-  decoder?: {
-    write(data: Buffer): Buffer[];
-    readonly readState?: number;
-    readonly maxReadMessageLength?: number;
-  };
+/** The layers of a client's call, from the outside in. A `child` is null until it is made. */
+interface ClientCallInternals {
+  readonly call: { readonly call: { readonly child: RetryingCallInternals | null } };
+  readonly _readableState: { highWaterMark: number };
+}
+
+interface RetryingCallInternals {
+  readonly underlyingCalls: { readonly call: { readonly child: InnermostCallInternals | null } }[];
+}
+
+interface InnermostCallInternals {
+  readonly http2Stream: Http2Stream;
+  decoder: DecoderInternals | MessageAssembler;
+}
+
+interface DecoderInternals {
+  readonly readState: number;
+  readonly maxReadMessageLength: number;
 }
 
 /** The `readState` of grpc-js's decoder when it holds no part of a message. */
@@ -165,18 +164,19 @@ const BETWEEN_MESSAGES = 0;
 
 function innermostCall(
   duplex: ClientDuplexStream<Uint8Array, Uint8Array>,
-): ClientCallFields | undefined {
-  const retrying = (duplex as ClientCallFields).call?.call?.child;
-  return retrying?.underlyingCalls?.at(-1)?.call?.child ?? undefined;
+): InnermostCallInternals | undefined {
+  const retrying = (duplex as unknown as ClientCallInternals).call.call.child;
+  return retrying?.underlyingCalls.at(-1)?.call.child ?? undefined;
 }
 
 /**
- * Lets a `MessageAssembler` take over a client's call. Call it when the server's headers arrive.
+ * Lets a `MessageAssembler` take over a client's call, unless a message has begun. Call it when the
+ * server's headers arrive.
  */
 export function useAssembler(duplex: ClientDuplexStream<Uint8Array, Uint8Array>): boolean {
   const call = innermostCall(duplex);
-  if (call?.decoder === undefined) return false;
-  const { readState, maxReadMessageLength = -1 } = call.decoder;
+  if (call === undefined) return false;
+  const { readState, maxReadMessageLength } = call.decoder as DecoderInternals;
   if (readState !== BETWEEN_MESSAGES || maxReadMessageLength < 0) return false;
   call.decoder = new MessageAssembler(maxReadMessageLength);
   return true;
@@ -184,8 +184,7 @@ export function useAssembler(duplex: ClientDuplexStream<Uint8Array, Uint8Array>)
 
 /** Lets a client's paused call hold one message. Node's stream would hold 16, whatever their size. */
 export function stopReadingAhead(duplex: ClientDuplexStream<Uint8Array, Uint8Array>): void {
-  const { _readableState: state } = duplex as { _readableState?: { highWaterMark: number } };
-  if (state !== undefined) state.highWaterMark = 1;
+  (duplex as unknown as ClientCallInternals)._readableState.highWaterMark = 1;
 }
 
 /** The HTTP/2 stream of a client's call. It is final once the server has sent a message. */
@@ -195,29 +194,26 @@ export function http2StreamOf(
   return innermostCall(duplex)?.http2Stream;
 }
 
-interface SubchannelFields {
+interface SubchannelInternals {
   /** Null until the peer has sent its HTTP/2 settings. */
-  readonly transport?: object | null;
-  readonly connector?: { tcpConnect?(address: NetConnectOpts): Promise<Socket> };
+  readonly transport: { readonly session: Http2Session } | null;
+  readonly connector: { tcpConnect(address: NetConnectOpts): Promise<Socket> };
 }
 
-interface ChannelFields {
-  readonly internalChannel?: {
-    readonly subchannelPool?: { getOrCreateSubchannel?(...args: unknown[]): SubchannelFields };
-    readonly currentPicker?: {
-      readonly subchannel?: {
-        getRealSubchannel?(): { readonly transport?: { readonly session?: Http2Session } | null };
-      };
-    };
+interface ChannelInternals {
+  readonly internalChannel: {
+    readonly subchannelPool: { getOrCreateSubchannel(...args: unknown[]): SubchannelInternals };
+    /** Only the picker of a connected channel has a subchannel. */
+    readonly currentPicker: { readonly subchannel?: { getRealSubchannel(): SubchannelInternals } };
   };
 }
 
+const channelOf = (client: Client): ChannelInternals['internalChannel'] =>
+  (client.getChannel() as unknown as ChannelInternals).internalChannel;
+
 /** The HTTP/2 session of a client. Undefined while it is not connected. */
-export function sessionOf(client: Client): Http2Session | undefined {
-  const { internalChannel } = client.getChannel() as ChannelFields;
-  const subchannel = internalChannel?.currentPicker?.subchannel?.getRealSubchannel?.();
-  return subchannel?.transport?.session;
-}
+export const sessionOf = (client: Client): Http2Session | undefined =>
+  channelOf(client).currentPicker.subchannel?.getRealSubchannel().transport?.session;
 
 /**
  * A closed client of grpc-js still waits for a host that is off or frozen, and its socket keeps the
@@ -225,16 +221,14 @@ export function sessionOf(client: Client): Http2Session | undefined {
  * pool of its own, and no proxy.
  */
 export function abortConnecting(client: Client, signal: AbortSignal): void {
-  const pool = (client.getChannel() as ChannelFields).internalChannel?.subchannelPool;
-  const create = pool?.getOrCreateSubchannel;
-  if (pool === undefined || create === undefined) return;
-  const sockets = new Map<Socket, SubchannelFields>();
+  const pool = channelOf(client).subchannelPool;
+  const create = pool.getOrCreateSubchannel;
+  const sockets = new Map<Socket, SubchannelInternals>();
   signal.addEventListener('abort', () => {
     for (const [socket, { transport }] of sockets) if (transport === null) socket.destroy();
   });
   pool.getOrCreateSubchannel = (...args) => {
     const subchannel = create.apply(pool, args);
-    if (subchannel.connector?.tcpConnect === undefined) return subchannel;
     subchannel.connector.tcpConnect = async (address) => {
       signal.throwIfAborted();
       const socket = connect(address).once('close', () => sockets.delete(socket));
@@ -281,16 +275,14 @@ function frameOf(pieces: readonly Uint8Array[]): Buffer {
  * status waits behind the messages before it. The reset takes a turn of its own: Node can abort the
  * process if it comes while Node closes a stream that the peer has reset.
  */
-export function resetCall(call: ServerInterceptingCallInterface): boolean {
-  const { stream } = call as unknown as CallFields;
-  if (stream?.close === undefined) return false;
+export function resetCall(call: ServerInterceptingCallInterface): void {
+  const stream = streamOf(call);
   realTime.setImmediate(() => {
     // A reset waits while the socket is busy. If the stream finishes meanwhile, Node destroys it and
     // forgets the reset. It then makes empty frames for it until the process runs out of memory.
     stream._final = () => {};
     stream.close(HTTP2_CANCEL);
   });
-  return true;
 }
 
 /** How long a client that has lost a call for lack of memory may take to answer a ping. */

@@ -1,63 +1,53 @@
 import { createRequire } from 'node:module';
 import type * as grpc from '@grpc/grpc-js';
 import type { Clock } from '../../env/ports.ts';
-import { areTimersFake, checkNextTick, isInTestRunner, loadHttp2 } from '../../env/real-time.ts';
-import { requireInRealTime } from '../../env/real-time-require.ts';
+import { doTimersRun } from '../../env/real-time.ts';
 
-/** The package grpc-js, or a copy of it. */
+/** The version whose private fields `grpc-internals.ts` uses, and the one in package.json. */
+export const GRPC_JS_VERSION = '1.14.7';
+
+/** The package grpc-js, or what `varve/testing` gives in its place. */
 export type GrpcLibrary = typeof grpc & {
   /** The clock of its deadlines, if that is not the global `Date`. */
   readonly clock?: Pick<Clock, 'wallMs'>;
+  /** Throws where a call would hang. */
+  checkTimers?(): void;
 };
 
-/** Undefined until an application needs it: a test would otherwise load grpc-js twice. */
-let shared: GrpcLibrary | undefined;
-/** Undefined until a test needs it. */
-let forTests: GrpcLibrary | undefined;
+/** Global, because a test may load Varve again after it has imported `varve/testing`. */
+const GIVEN = Symbol.for(`varve.grpc-js@${GRPC_JS_VERSION}`);
 
-/**
- * grpc-js uses the global timers, and hangs when they are fake. So tests get a copy of it that is
- * bound to the real ones. All other applications get the ordinary package.
- */
-export function loadGrpcLibrary(): GrpcLibrary {
-  if (forTests === undefined && (areTimersFake() || isInTestRunner())) expectFakeTimers();
-  return grpcLibraryInUse();
-}
+let library: GrpcLibrary | undefined;
 
-/** The library for a new channel or listener. Throws where its calls would hang. */
-export function checkedGrpcLibrary(): GrpcLibrary {
-  const library = loadGrpcLibrary();
-  checkTimers(library);
+const givenLibrary = (): GrpcLibrary | undefined => Reflect.get(globalThis, GIVEN);
+
+/** Loads it at the first call. */
+export function grpcLibrary(): GrpcLibrary {
+  library ??= givenLibrary() ?? installedGrpcJs();
   return library;
 }
 
-/** For the path of each call, which is too hot to look for a test runner. */
-export const grpcLibraryInUse = (): GrpcLibrary => forTests ?? loadShared();
-
-/** Channels and listeners that are made from now on work under fake timers. */
-export function expectFakeTimers(): void {
-  forTests ??= realTimeCopy() ?? loadShared();
+/** Channels and listeners that are made from now on use this library. */
+export function giveGrpcLibrary(given: GrpcLibrary): void {
+  Reflect.set(globalThis, GIVEN, given);
+  library = given;
 }
 
-/** Throws where a call would hang. */
-export function checkTimers(library: GrpcLibrary): void {
-  checkNextTick();
-  if (library !== shared || !areTimersFake()) return;
-  const remedy =
-    forTests === shared
-      ? 'do not bundle varve and @grpc/grpc-js into the test'
-      : "import 'varve/testing' before the client connects";
-  throw new Error(`fake timers stop this connection: ${remedy}, or use real timers`);
+export function installedGrpcJs(): GrpcLibrary {
+  checkGrpcJsVersion();
+  return createRequire(import.meta.url)('@grpc/grpc-js') as GrpcLibrary;
 }
 
-function loadShared(): GrpcLibrary {
-  shared ??= createRequire(import.meta.url)('@grpc/grpc-js') as GrpcLibrary;
-  return shared;
+export function checkGrpcJsVersion(): void {
+  const { version } = createRequire(import.meta.url)('@grpc/grpc-js/package.json');
+  if (version === GRPC_JS_VERSION) return;
+  throw new Error(
+    `varve works only with @grpc/grpc-js ${GRPC_JS_VERSION}, but has found ${version}: exclude varve from the override of that package`,
+  );
 }
 
-function realTimeCopy(): GrpcLibrary | undefined {
-  // The copy would load it later, perhaps under fake timers.
-  loadHttp2();
-  const copy = requireInRealTime('@grpc/grpc-js', import.meta.url);
-  return copy && Object.create(copy.exports as object, { clock: { value: copy.clock } });
+/** For the start of a client or listener: grpc-js would hang on timers that stand still. */
+export async function requireRunningTimers(): Promise<void> {
+  if (givenLibrary() !== undefined || (await doTimersRun())) return;
+  throw new Error("fake timers would stop Varve: import 'varve/testing' first, or use real timers");
 }

@@ -37,7 +37,7 @@ import type {
 import { ConnectionGuard } from './connection-guard.ts';
 import { credentialsOf, takeAuthorization } from './grpc-headers.ts';
 import { dropCall, replaceDecoder, setUpSessions, streamOf } from './grpc-internals.ts';
-import { checkedGrpcLibrary, grpcLibraryInUse } from './grpc-library.ts';
+import { grpcLibrary } from './grpc-library.ts';
 import { type AdmittedCall, GrpcServerCall, peerName } from './grpc-server-call.ts';
 import { GrpcServerStream, type StreamHandler } from './grpc-server-stream.ts';
 import { addStandardServices, isHealth, type StandardServices } from './grpc-standard-services.ts';
@@ -76,6 +76,7 @@ export async function openGrpcListener(
 ): Promise<Listener> {
   const { host } = parseAddress(address);
   const credentials = serverCredentials(options.tls);
+  grpcLibrary().checkTimers?.();
   const listener = new GrpcListener(service, options, env);
   await listener.bind(host, address, credentials);
   return listener;
@@ -108,7 +109,7 @@ class GrpcListener implements Listener {
     this.#options = options;
     this.#service = service;
     this.#calls = new CallDemultiplexer(service, env.timers, options);
-    const { Server, ServerCredentials } = checkedGrpcLibrary();
+    const { Server, ServerCredentials } = grpcLibrary();
     this.#server = new Server({
       'grpc.max_receive_message_length': options.maxMessageBytes,
       'grpc.max_send_message_length': -1,
@@ -125,7 +126,7 @@ class GrpcListener implements Listener {
       plain ??= this.#server.createConnectionInjector(ServerCredentials.createInsecure());
       plain.injectConnection(socket);
     };
-    const isSetUp = setUpSessions(this.#server, options, (server) => {
+    setUpSessions(this.#server, options, (server) => {
       if (server.setSecureContext)
         awaitFirstBytes(server, { ...options, onPlain, protocol: 'grpc' }, env.timers);
       this.#guard.watch(server);
@@ -133,11 +134,6 @@ class GrpcListener implements Listener {
       if (options.tls && server.setSecureContext)
         followRenewals(server as Required<typeof server>, options.tls);
     });
-    if (!isSetUp) {
-      env.reportUnexpected(
-        new Error('connections are not limited and slow: grpc-js has changed inside'),
-      );
-    }
     this.#stops = [this.#every(options.messageTimeoutMs / TICKS, () => this.#endLateMessages())];
     this.#register(service);
     const names = () => [...service.unary.keys(), ...service.streams.keys()].map(serviceOf);
@@ -287,9 +283,7 @@ class GrpcListener implements Listener {
       if (unread.isStalled) intake.spare(MIN_WINDOW_BYTES);
       return messages;
     };
-    if (!replaceDecoder(call, { write })) {
-      this.#reportUnexpected(new Error('messages are not bounded: grpc-js has changed inside'));
-    }
+    replaceDecoder(call, { write });
     return { intake, unread };
   }
 
@@ -421,7 +415,7 @@ function intercept(
   call: ServerInterceptingCallInterface,
   responder: Responder,
 ): ServerInterceptingCall {
-  const library = grpcLibraryInUse();
+  const library = grpcLibrary();
   return new library.ServerInterceptingCall(call, responder);
 }
 
@@ -452,7 +446,7 @@ const limitOf = (error: ProtocolError): string =>
   error === Errors.REQUEST_TOO_LARGE ? 'grpc.message.max.bytes' : 'queued.max.request.bytes';
 
 function serverCredentials(tls: TlsOptions | undefined): ServerCredentials {
-  const { ServerCredentials } = checkedGrpcLibrary();
+  const { ServerCredentials } = grpcLibrary();
   if (tls === undefined) return ServerCredentials.createInsecure();
   const { ca, cert, key } = tls;
   if (cert === undefined || key === undefined) {

@@ -2,7 +2,7 @@ import type { StatusObject } from '@grpc/grpc-js';
 import { errorByCode } from '../../model/errors.ts';
 import { reasonOf, STATUS_CHARACTERS } from '../error-message.ts';
 import { RpcCode, type RpcStatus } from '../transport.ts';
-import { grpcLibraryInUse } from './grpc-library.ts';
+import { grpcLibrary } from './grpc-library.ts';
 
 /**
  * How gRPC's trailers carry an `RpcStatus`: `grpc-status` and `grpc-message` as everywhere, and for
@@ -27,7 +27,7 @@ const RESET = /^(Received RST_STREAM|Write error: |Bandwidth exhausted|Protocol 
 
 /** Converts a status for a server to send. */
 export function toGrpcStatus(status: RpcStatus): StatusObject {
-  const { Metadata } = grpcLibraryInUse();
+  const { Metadata } = grpcLibrary();
   const metadata = new Metadata();
   if (status.errorCode !== undefined) {
     const error = errorByCode(status.errorCode);

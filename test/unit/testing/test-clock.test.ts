@@ -6,7 +6,7 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { Client } from '../../../src/client/main.ts';
 import { NodeTimers } from '../../../src/env/node-timers.ts';
 import { afterOrSkip, unskippedMs } from '../../../src/env/test-time.ts';
-import { loadGrpcLibrary } from '../../../src/rpc/grpc/grpc-library.ts';
+import { grpcLibrary } from '../../../src/rpc/grpc/grpc-library.ts';
 import { GrpcTransport } from '../../../src/rpc/grpc/grpc-transport.ts';
 import { RpcCode } from '../../../src/rpc/transport.ts';
 import { startBroker, startCluster } from '../../../src/testing/main.ts';
@@ -285,7 +285,7 @@ test('a call times out after a skip, also with the ordinary grpc-js that a bundl
   await once(silent, 'listening');
   const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
   // The copy of grpc-js for tests has a clock of its own, which this replaces.
-  const own = loadGrpcLibrary().clock!;
+  const own = grpcLibrary().clock!;
   const { wallMs } = own;
   Object.assign(own, env.clock);
   const channel = new GrpcTransport({ onUnexpectedError() {} }, env).connect(

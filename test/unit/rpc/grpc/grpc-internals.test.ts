@@ -1,60 +1,105 @@
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import * as http2 from 'node:http2';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { ServerInterceptingCallInterface } from '@grpc/grpc-js';
-import { Client, credentials, Server } from '@grpc/grpc-js';
-import { afterEach, expect, test } from 'vitest';
+import { Client, credentials, Server, ServerCredentials } from '@grpc/grpc-js';
+import { afterEach, expect, onTestFinished, test } from 'vitest';
 import {
   http2StreamOf,
-  replaceDecoder,
-  resetCall,
-  sendMessage,
+  maxStreamsOf,
   setUpSessions,
+  stopReadingAhead,
   useAssembler,
 } from '../../../../src/rpc/grpc/grpc-internals.ts';
-import { STREAM, until } from '../transport-world.ts';
-import { closeOpened, openGrpc } from './grpc-world.ts';
+import { GRPC_JS_VERSION, installedGrpcJs } from '../../../../src/rpc/grpc/grpc-library.ts';
+import { bytes, Recorder, STREAM, until } from '../transport-world.ts';
+import { ca, closeOpened, echo, identity, openGrpc } from './grpc-world.ts';
 
 afterEach(closeOpened);
 
+const require = createRequire(import.meta.url);
+
 test('the package allows no other grpc-js than the one that is tested here', () => {
-  const require = createRequire(import.meta.url);
-  const { version } = require('@grpc/grpc-js/package.json');
-  expect(require('../../../../package.json').dependencies['@grpc/grpc-js']).toBe(version);
+  expect(require('../../../../package.json').dependencies['@grpc/grpc-js']).toBe(GRPC_JS_VERSION);
+  expect(installedGrpcJs().Server).toBe(Server);
 });
 
-test('what grpc-js has inside is still there', async () => {
-  expect(setUpSessions(new Server(), 1000, () => {})).toBe(true);
-  const { streams, unexpected, listener } = await openGrpc();
-  const session = http2.connect(`http://${listener.address}`);
-  session.request({ ':method': 'POST', ':path': STREAM, 'content-type': 'application/grpc' });
-  await until(() => streams.length > 0);
+test('another version of grpc-js is refused by name', () => {
+  const installed = require('@grpc/grpc-js/package.json');
+  installed.version = '1.99.0';
+  onTestFinished(() => {
+    installed.version = GRPC_JS_VERSION;
+  });
+  expect(installedGrpcJs).toThrow(
+    `only with @grpc/grpc-js ${GRPC_JS_VERSION}, but has found 1.99.0`,
+  );
+});
+
+test('a server is handed out before it listens, and has the limits', async () => {
+  const server = new Server();
+  onTestFinished(() => server.forceShutdown());
+  const wereListening: boolean[] = [];
+  setUpSessions(server, { handshakeTimeoutMs: 20_000 }, (one) => wereListening.push(one.listening));
+  const bind = promisify(server.bindAsync.bind(server));
+  const port = await bind('127.0.0.1:0', ServerCredentials.createInsecure());
+  const session = http2.connect(`http://127.0.0.1:${port}`);
+  const [settings] = await once(session, 'remoteSettings');
   session.destroy();
-  expect(unexpected).toEqual([]);
+  expect(wereListening).toEqual([false]);
+  expect(settings.maxHeaderListSize).toBe(16 * 1024);
 });
 
-test('what is not there is not touched', () => {
-  expect(setUpSessions({} as Server, 1000, () => {})).toBe(false);
-  const call = {} as ServerInterceptingCallInterface;
-  expect(replaceDecoder(call, { write: () => [] })).toBe(false);
-  expect(http2StreamOf(call)).toBeUndefined();
-  expect(useAssembler(call)).toBe(false);
-  expect(resetCall(call)).toBe(false);
-  expect(sendMessage(call, [], () => {})).toBe(false);
-  expect(call).toEqual({});
+test("a server's stream sends its headers, and then a message in pieces", async () => {
+  const { streams, connect } = await openGrpc();
+  const recorder = new Recorder();
+  connect().stream(STREAM, recorder);
+  await until(() => streams.length > 0);
+  streams[0].stream.sendPieces([bytes(1), bytes(2, 3)], () => {});
+  await until(() => recorder.messages.length > 0);
+  expect(recorder.messages).toEqual([bytes(1, 2, 3)]);
 });
 
-test("a client's call still leads to its HTTP/2 stream and its decoder", async () => {
-  const { streams, listener } = await openGrpc();
-  const client = new Client(listener.address, credentials.createInsecure(), {
+test('each handshake asks for the latest certificates', async () => {
+  const { connect } = await openGrpc({ tls: identity('server') });
+  expect(await echo(connect({ latest: async () => ({ ca }) }))).toEqual(bytes(1));
+});
+
+/** A stream of grpc-js's own client. */
+function openDuplex(address: string) {
+  const client = new Client(address, credentials.createInsecure(), {
     'grpc.enable_retries': 0,
     'grpc.enable_http_proxy': 0,
   });
   const duplex = client
     .makeBidiStreamRequest(STREAM, Buffer.from, Buffer.from)
     .on('error', () => {});
+  onTestFinished(() => {
+    duplex.cancel();
+    client.close();
+  });
+  return { client, duplex };
+}
+
+test('a client leads to its HTTP/2 session once it is connected', async () => {
+  const { streams, listener } = await openGrpc({ maxStreamsPerConnection: 7 });
+  const { client } = openDuplex(listener.address);
+  expect(maxStreamsOf(client)).toBeUndefined();
+  await until(() => streams.length > 0);
+  expect(maxStreamsOf(client)).toBe(7);
+});
+
+test("a client's paused call holds one message", async () => {
+  const { duplex } = openDuplex((await openGrpc()).listener.address);
+  stopReadingAhead(duplex);
+  expect(duplex.readableHighWaterMark).toBe(1);
+});
+
+test("a client's call still leads to its HTTP/2 stream and its decoder", async () => {
+  const { streams, listener } = await openGrpc();
+  const { duplex } = openDuplex(listener.address);
+  expect(http2StreamOf(duplex)).toBeUndefined();
   await until(() => streams.length > 0);
   expect(http2StreamOf(duplex)?.sentHeaders[':path']).toBe(STREAM);
   // Nothing takes over in the middle of a message.
@@ -62,8 +107,10 @@ test("a client's call still leads to its HTTP/2 stream and its decoder", async (
   expect(useAssembler(duplex)).toBe(false);
   http2StreamOf(duplex).emit('data', Buffer.from([7]));
   expect(useAssembler(duplex)).toBe(true);
-  duplex.cancel();
-  client.close();
+  expect(() => http2StreamOf(duplex).emit('data', Buffer.from([0, 1, 0, 0, 0]))).not.toThrow();
+  expect((await once(duplex, 'error'))[0].details).toContain(
+    `the ${4 * 1024 ** 2} that are accepted`,
+  );
 });
 
 test('a reset reaches the client if the rest of the response leaves while it waits', async () => {

@@ -1,21 +1,16 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { areTimersFake, isInTestRunner, realTime } from '../../../src/env/real-time.ts';
+import { areTimersFake, timePastFakes } from '../../../src/testing/fake-timers.ts';
 
 afterEach(() => {
   vi.useRealTimers();
 });
 
-const ANEW = '../../../src/env/real-time.ts?under-fakes';
-
-/** The module as it is when it is first imported under fake timers. */
-const importAnew = (): Promise<typeof import('../../../src/env/real-time.ts')> => import(ANEW);
-
 test.each(['before', 'after'])('time passes under fakes that come %s the import', async (when) => {
+  const early = timePastFakes();
   vi.useFakeTimers({
     toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'setImmediate', 'performance'],
   });
-  const time = when === 'before' ? (await importAnew()).realTime : realTime;
-  expect(time === realTime).toBe(when === 'after');
+  const time = when === 'before' ? timePastFakes() : early;
   const beganMs = time.monotonicMs();
   const cleared = vi.fn();
   time.clearTimeout(time.setTimeout(cleared, 1));
@@ -30,8 +25,8 @@ test.each(['before', 'after'])('time passes under fakes that come %s the import'
   expect(time.monotonicMs()).toBeGreaterThan(beganMs);
 });
 
-test('fakes and the runner are recognized', () => {
-  expect([isInTestRunner(), areTimersFake()]).toEqual([true, false]);
+test('fakes are recognized', () => {
+  expect(areTimersFake()).toBe(false);
   vi.useFakeTimers();
   expect(areTimersFake()).toBe(true);
 });

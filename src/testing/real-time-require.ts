@@ -2,11 +2,11 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { runInNewContext } from 'node:vm';
-import type { Clock } from './ports.ts';
-import { realTime } from './real-time.ts';
+import type { Clock } from '../env/ports.ts';
+import { realTime } from '../env/real-time.ts';
 
 export interface RealTimeCopy {
-  readonly exports: unknown;
+  readonly exports: object;
   /** The wall clock that the copy sees. */
   readonly clock: Pick<Clock, 'wallMs'>;
 }

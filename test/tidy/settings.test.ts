@@ -6,9 +6,8 @@ import type { AnySettingGroup } from '../../src/config/parse-settings.ts';
 import { inertTopicSettings } from '../../src/log/inert-settings.ts';
 import { topicLogSettings } from '../../src/log/topic-config.ts';
 import { allSettings } from '../../src/server/all-settings.ts';
+import { tuningSettings } from './reference/secondary.ts';
 import { filesUnder, root } from './source-files.ts';
-
-const PAGE = 'src/manual/reference/settings.md';
 
 /** Every exported group of settings of `src/`, by the name of its constant. */
 async function settingGroups(): Promise<Map<string, AnySettingGroup>> {
@@ -50,13 +49,31 @@ test('every setting is one of a node or of a topic', () => {
   expect(all.filter((setting) => !declared.includes(setting))).toEqual([]);
 });
 
+const ofNodes = Object.values(allSettings).flatMap((group) => Object.values(group));
+const { main = [], tuning = [] } = Object.groupBy(ofNodes, ({ key }) =>
+  tuningSettings.includes(key) ? 'tuning' : 'main',
+);
+
+test('each tuning setting exists', () => {
+  expect([...new Set(tuning.map(({ key }) => key))].sort()).toEqual(tuningSettings);
+});
+
 /** `npm run api-report` rewrites the tables. */
-test('the manual lists every setting', async () => {
-  const page = readFileSync(root + PAGE, 'utf8');
-  const ofNodes = documentSettings(Object.values(allSettings));
-  const ofTopics = documentSettings([topicLogSettings, inertTopicSettings]);
-  const withNodes = withTable(page, 'settings of a node', ofNodes) ?? '';
-  const expected = withTable(withNodes, 'settings of a topic', ofTopics);
-  expect(expected, `${PAGE} has no place for the tables`).toBeDefined();
-  await expect(expected).toMatchFileSnapshot(root + PAGE);
+test.each([
+  [
+    'settings.md',
+    {
+      'settings of a node': [{ ...main }],
+      'settings of a topic': [topicLogSettings, inertTopicSettings],
+    },
+  ],
+  ['tuning.md', { 'tuning settings': [{ ...tuning }] }],
+])('%s lists its settings', async (name, tables) => {
+  const path = `${root}src/manual/reference/${name}`;
+  let page = readFileSync(path, 'utf8');
+  for (const [mark, groups] of Object.entries(tables)) {
+    page = withTable(page, mark, documentSettings(groups));
+    expect(page, `${name} has no place for the ${mark}`).toBeDefined();
+  }
+  await expect(page).toMatchFileSnapshot(path);
 });

@@ -54,8 +54,9 @@ export interface Client extends AsyncDisposable {
   ): Pipeline;
 
   /**
-   * Like `pipeline`, but the result is not a promise, so an `async` function can return it. Await
-   * its `done`: otherwise a failure is an unhandled rejection.
+   * For an `async` function that returns the pipeline, such as the factory of a service: it would
+   * wait for the promise of `pipeline` until the pipeline ends. This result is no promise. Await its
+   * `done`: otherwise a failure is an unhandled rejection.
    */
   startPipeline<
     K extends Serialization = 'bytes',

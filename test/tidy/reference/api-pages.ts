@@ -5,6 +5,7 @@ import { Errors } from '../../../src/model/errors.ts';
 import { type Declaration, namesIn, readApi } from '../api.ts';
 import { root } from '../source-files.ts';
 import { code, link, type Pages, page, prose, table } from './markdown.ts';
+import { advancedCalls } from './secondary.ts';
 
 /** Each file of `client/api/` has a page. These are the pages of what is declared elsewhere. */
 const ELSEWHERE: [path: RegExp, page: string][] = [
@@ -18,7 +19,12 @@ const ELSEWHERE: [path: RegExp, page: string][] = [
   [/record|ids/, 'records'],
 ];
 
-const pageOf = ({ path }: Declaration): string =>
+const ADVANCED = 'advanced';
+
+const pageOf = (declaration: Declaration): string =>
+  advancedTypes.has(declaration.name) ? ADVANCED : homeOf(declaration);
+
+const homeOf = ({ path }: Declaration): string =>
   path.startsWith('src/client/api/')
     ? posix.basename(path, '.ts')
     : (ELSEWHERE.find(([pattern]) => pattern.test(path))?.[1] ?? 'client');
@@ -29,7 +35,10 @@ const byName = new Map([...exported.values()].flat().map((each) => [each.name, e
 
 export function apiPages(): Pages {
   const sorted = [...byName.values()].sort((a, b) => rank(a) - rank(b));
-  const groups = [...Map.groupBy(sorted, pageOf)].sort(([a], [b]) => (a < b ? -1 : 1));
+  const byPage = Map.groupBy(sorted, pageOf);
+  const groups = [...byPage]
+    .filter(([name]) => name !== ADVANCED)
+    .sort(([a], [b]) => (a < b ? -1 : 1));
   const index = page('TypeScript API', [
     `Begin with ${linksTo(['connect'])}, which gives a ${linksTo(['Client'])}.`,
     table(
@@ -39,15 +48,77 @@ export function apiPages(): Pages {
         linksTo(all.map((each) => each.name)),
       ]),
     ),
+    `Most programs need none of the [advanced calls](${ADVANCED}.md).`,
   ]);
   return [
     ['api/README.md', index],
+    [`api/${ADVANCED}.md`, advancedPage(byPage.get(ADVANCED)!)],
     ...groups.map(([name, all]): Pages[number] => {
       const entry = { testing: 'varve/testing', server: 'varve' }[name] ?? 'varve/client';
-      const intro = `Import these from ${code(entry)}. See also [the whole API](README.md).`;
+      const more = name.startsWith('admin') ? `, and the [advanced calls](${ADVANCED}.md)` : '';
+      const intro = `Import these from ${code(entry)}. See also [the whole API](README.md)${more}.`;
       return [`api/${name}.md`, page(titleOf(name), [intro, ...all.flatMap(section)])];
     }),
   ];
+}
+
+function advancedPage(types: readonly Declaration[]): string {
+  return page('Advanced calls', [
+    'Most programs need none of these. The methods of `Admin` are those on which the command and the console are built, so use them for tools of your own. Import the types from `varve/client`. See also [the main API](README.md).',
+    ...Object.entries(advancedCalls).flatMap(([owner, names]) => [
+      `## Methods of ${owner}`,
+      ...methodSections(
+        owner,
+        names.flatMap((name) => advancedMethod(owner, name)),
+      ),
+    ]),
+    ...types.flatMap(section),
+  ]);
+}
+
+/** Its overloads, in the interface or in one that it extends. */
+function advancedMethod(owner: string, name: string) {
+  const found = familyOf(owner).flatMap((each) =>
+    allPartsOf(byName.get(each)!).members.filter((member) => member.name === name),
+  );
+  if (found.length === 0) throw new Error(`${owner} has no method ${name}`);
+  return found;
+}
+
+const familyOf = (name: string): string[] => [
+  name,
+  ...allPartsOf(byName.get(name)!).bases.filter((base) => byName.has(base)),
+];
+
+/** The names of the methods that an interface does not show on its own page. */
+const advancedIn = (name: string): readonly string[] =>
+  Object.entries(advancedCalls).flatMap(([owner, names]) =>
+    familyOf(owner).includes(name) ? names : [],
+  );
+
+/** The types that these name, directly or not, in the main reference. */
+function reachedFrom(names: readonly string[]): Set<string> {
+  const reached = new Set(names.filter((name) => byName.has(name)));
+  for (const name of reached) {
+    const { uses, members } = partsOf(byName.get(name)!);
+    for (const used of [uses, ...members.map((each) => each.uses)].flat())
+      if (byName.has(used)) reached.add(used);
+  }
+  return reached;
+}
+
+/** What only advanced calls use, and the interfaces that have no other methods. */
+function findAdvancedTypes(): Set<string> {
+  const methods = Object.entries(advancedCalls).flatMap(([owner, names]) =>
+    names.flatMap((name) => advancedMethod(owner, name)),
+  );
+  const used = reachedFrom(methods.flatMap(({ uses }) => uses));
+  const main = reachedFrom([...byName.keys()].filter((name) => !used.has(name)));
+  const emptied = Object.keys(advancedCalls)
+    .flatMap((owner) => familyOf(owner).slice(1))
+    .filter((name) => advancedIn(name).length > 0)
+    .filter((name) => partsOf(byName.get(name)!).members.length === 0);
+  return used.difference(main).union(new Set(emptied));
 }
 
 const titleOf = (name: string): string =>
@@ -84,12 +155,15 @@ function section(declaration: Declaration): string[] {
       fields.map((field) => [code(field.text), `${field.comment} ${see(field.uses)}`]),
     ),
     table(['inherits from', 'members'], bases.flatMap(inherited)),
-    ...[...Map.groupBy(methods, ({ name }) => name)].flatMap(([name, overloads]) => [
-      `### ${declaration.name}.${name}`,
-      ...overloads.flatMap((each) => [code(each.text), each.comment, see(each.uses)]),
-    ]),
+    ...methodSections(declaration.name, methods),
   ];
 }
+
+const methodSections = (owner: string, methods): string[] =>
+  [...Map.groupBy(methods, ({ name }) => name)].flatMap(([name, overloads]) => [
+    `### ${owner}.${name}`,
+    ...overloads.flatMap((each) => [code(each.text), each.comment, see(each.uses)]),
+  ]);
 
 function inherited(base: string): string[][] {
   if (!byName.has(base)) return [];
@@ -115,7 +189,17 @@ function valuesOf(constant: Declaration): string {
   return table(['value', 'meaning'], rows) || code(head);
 }
 
-function partsOf({ commented }: Declaration) {
+/** Without the advanced methods. */
+function partsOf(declaration: Declaration) {
+  const parts = allPartsOf(declaration);
+  const advanced = advancedIn(declaration.name);
+  return { ...parts, members: parts.members.filter(({ name }) => !advanced.includes(name)) };
+}
+
+const parsed = new Map<Declaration, ReturnType<typeof parse>>();
+const allPartsOf = (declaration: Declaration) => parsed.getOrInsertComputed(declaration, parse);
+
+function parse({ commented }: Declaration) {
   const { program, comments } = parseSync('declaration.d.ts', commented);
   const [statement] = program.body;
   const node = statement.declaration ?? statement;
@@ -164,3 +248,5 @@ const markdownOf = (comment: string): string =>
     .replace('@returns', '\nReturns')
     .replace('@deprecated', '**Deprecated.**')
     .trim();
+
+const advancedTypes = findAdvancedTypes();

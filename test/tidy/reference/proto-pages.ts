@@ -18,39 +18,38 @@ function itemsOf({ nestedArray = [] }): protobuf.ReflectionObject[] {
   return nestedArray.flatMap((item) => [item, ...itemsOf(item)]);
 }
 
+/** Only the five calls for any language have a page. The other files are read as they are. */
+const [records, ...others] = files;
+
+const fileLink = ({ path, name }): string => `[${name}.proto](../../../../${path})`;
+
 export function protoPages(): Pages {
-  const rows = files.map(({ name, items }) => [
-    `[${name}.proto](${name}.md)`,
-    prose(
-      items.find((item) => item instanceof protobuf.Service)?.comment ??
-        'Messages for the other files.',
-    ),
-  ]);
-  const intro =
-    'Most programs need only `records.proto`. The other files are the package `varve.v1`. See also [the guide](../../guides/grpc.md), and [streams and limits](../grpc.md).';
+  const rows = others.map((file) => {
+    const service = file.items.find((item) => item instanceof protobuf.Service);
+    const firstSentence = /^.*?\.(?=\s|$)/s.exec(service?.comment ?? '')?.[0];
+    return [fileLink(file), prose(firstSentence ?? 'Messages for the other files.')];
+  });
+  const index = [
+    'Most programs need only [the five calls of `records.proto`](records.md), which [the guide](../../guides/grpc.md) shows.',
+    'The other files are the package `varve.v1`, for authors of client libraries and tools. Their comments describe each call and field. See also [streams and limits](../grpc.md).',
+    table(['file', 'content'], rows),
+  ];
   return [
-    ['proto/README.md', page('gRPC API', [intro, table(['file', 'content'], rows)])],
-    ...files.map(({ path, name, items }): Pages[number] => [
-      `proto/${name}.md`,
-      page(`${name}.proto`, [
-        `Generate your code from [${code(path)}](../../../../${path}).`,
-        ...items.flatMap((item) => [`## ${item.name}`, commentOf(item), tableOf(item)]),
+    ['proto/README.md', page('gRPC API', index)],
+    [
+      'proto/records.md',
+      page('records.proto', [
+        `Generate your code from ${fileLink(records)}.`,
+        ...records.items.flatMap((item) => [`## ${item.name}`, commentOf(item), tableOf(item)]),
       ]),
-    ]),
+    ],
   ];
 }
 
 const commentOf = ({ comment }: protobuf.ReflectionObject): string => prose(comment ?? '');
 
-function typeLink(
-  { fullName: user }: protobuf.ReflectionObject,
-  type: string,
-  isStream = false,
-): string {
-  // Both packages have a `Record`.
-  const isNear = (item: protobuf.ReflectionObject) => user.startsWith(item.parent.fullName);
-  const file = files.find(({ items }) => items.some((item) => item.name === type && isNear(item)));
-  return (isStream ? 'stream of ' : '') + (file ? link(type, `${file.name}.md`) : code(type));
+function typeLink(type: string): string {
+  return records.items.some(({ name }) => name === type) ? link(type, 'records.md') : code(type);
 }
 
 function labelOf(field: protobuf.Field): string {
@@ -64,7 +63,7 @@ function tableOf(item: protobuf.ReflectionObject): string {
   if (item instanceof protobuf.Service) {
     const rows = item.methodsArray.map((call) => [
       code(call.name),
-      `${typeLink(item, call.requestType, call.requestStream)} → ${typeLink(item, call.responseType, call.responseStream)}`,
+      `${typeLink(call.requestType)} → ${typeLink(call.responseType)}`,
       commentOf(call),
     ]);
     return table(['call', 'request and response', 'meaning'], rows);
@@ -78,7 +77,7 @@ function tableOf(item: protobuf.ReflectionObject): string {
   }
   const rows = (item as protobuf.Type).fieldsArray.map((field) => [
     code(field.name),
-    `${labelOf(field)} ${typeLink(item, field.type)}`,
+    `${labelOf(field)} ${typeLink(field.type)}`,
     commentOf(field),
   ]);
   return table(['field', 'type', 'meaning'], rows);

@@ -1,0 +1,60 @@
+// What is public and supported, but has a page of its own beside the main reference.
+
+/** By the interface on which a program calls them. Types that only they use go with them. */
+export const advancedCalls: Readonly<Record<string, readonly string[]>> = {
+  Client: ['startPipeline'],
+  // The command and the console are built on these. An application needs none of them.
+  Admin: [
+    ...['describeCaller', 'explainAccess', 'capabilities'],
+    ...['surveyCluster', 'describeBroker', 'listBrokerProblems'],
+    ...['replaceBroker', 'unregisterBroker', 'upgradeCluster'],
+    ...['describeQuorum', 'addVoter', 'removeVoter', 'transferLeadership'],
+    ...['describeReplicas', 'refillReplica', 'recreatePartition'],
+    ...['describeTiers', 'verifyTier', 'adoptBucket'],
+    ...['listOpenTransactions', 'abortHangingTransaction'],
+  ],
+};
+
+/** Settings of a node that size an inner buffer or pace inner work, and change no promise. */
+export const tuningSettings: readonly string[] = [
+  'broker.degraded.detection.ms',
+  'broker.degraded.latency.ms',
+  'broker.degraded.recovery.ms',
+  'broker.heartbeat.interval.ms',
+  'controller.quorum.heartbeat.interval.ms',
+  'group.lag.interval.ms',
+  'grpc.connection.max.streams',
+  'grpc.fetch.credit.bytes',
+  'grpc.fetch.partitions',
+  'grpc.handshake.timeout.ms',
+  'grpc.message.timeout.ms',
+  'grpc.produce.credit.bytes',
+  'grpc.stalled.reader.ms',
+  'kafka.connection.max.requests',
+  'kafka.request.timeout.ms',
+  'kafka.stalled.reader.ms',
+  'key.cache.bytes',
+  'leader.imbalance.check.interval.ms',
+  'log.cleaner.backoff.ms',
+  'log.cleaner.dedupe.buffer.size',
+  'log.index.interval.bytes',
+  'log.index.size.max.bytes',
+  'log.journal.bytes',
+  'log.journal.commit.max.bytes',
+  'log.key.index.memtable.entries',
+  'log.marks.interval.ms',
+  'log.open.segments.max',
+  'log.open.writers.max',
+  'log.producer.snapshot.bytes',
+  'log.tail.cache.bytes',
+  'log.unwritten.max.bytes',
+  'max.incremental.fetch.session.cache.partitions',
+  'max.incremental.fetch.session.cache.slots',
+  'metadata.snapshot.interval.entries',
+  'num.recovery.threads.per.data.dir',
+  'offsets.retention.check.interval.ms',
+  'offsets.topic.segment.bytes',
+  'remote.log.manager.task.interval.ms',
+  'remote.storage.cache.bytes',
+  'schedule.memory.bytes',
+];

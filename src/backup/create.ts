@@ -2,7 +2,7 @@ import { activeStandby, topicsByName } from '../metadata/image.ts';
 import { nameList } from '../model/name-list.ts';
 import { type Archive, timeOf } from './archive.ts';
 import type { CreateDeps } from './copies.ts';
-import { type BackupDeps, Copies, type Job, passOver, type Series } from './copies.ts';
+import { type BackupDeps, type BackupSpec, Copies, passOver, type Series } from './copies.ts';
 import { copyCluster } from './copy-cluster.ts';
 import type { Cut } from './cut.ts';
 import { emptyFolderError, reportBackup } from './destination.ts';
@@ -46,7 +46,10 @@ export const createBackup = (deps: CreateDeps, isFull = false): Promise<Manifest
 export const continueSeries = (deps: CreateDeps, series: Series): Promise<Manifest> =>
   backUp(deps, { writer: 'continuous', series });
 
-async function backUp(deps: CreateDeps, how: Pick<Job, 'writer' | 'series'>): Promise<Manifest> {
+async function backUp(
+  deps: CreateDeps,
+  how: Pick<BackupSpec, 'writer' | 'series'>,
+): Promise<Manifest> {
   const { cluster, archive, warn } = deps;
   const { image, destinations } = await cluster.snapshot();
   if (activeStandby(image) !== undefined)
@@ -57,12 +60,12 @@ async function backUp(deps: CreateDeps, how: Pick<Job, 'writer' | 'series'>): Pr
   // The confirmation of a continuous run covers only its start.
   const isConfirmed = deps.force && how.series?.lastId === undefined;
   const expectsBackups = !isConfirmed && folder !== undefined && destinations.includes(folder);
-  const job = { ...how, clusterId: image.cluster!.clusterId, expectsBackups };
+  const spec = { ...how, clusterId: image.cluster!.clusterId, expectsBackups };
   for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
-    const manifest = await underLease(deps, job).catch(async (error: unknown) => {
+    const manifest = await underLease(deps, spec).catch(async (error: unknown) => {
       if (error instanceof LapsedError && attempt < MAX_ATTEMPTS) return undefined;
       const hasSpace = isOutOfSpace(error) && (await removeUnfinishedBackups(deps));
-      if (!hasSpace || job.writer === 'full') throw error;
+      if (!hasSpace || spec.writer === 'full') throw error;
       return undefined;
     });
     if (manifest === undefined) continue;
@@ -98,11 +101,11 @@ async function removeUnfinishedBackups(deps: CreateDeps): Promise<boolean> {
 }
 
 /** Undefined if another backup came between, so that this one must begin again. */
-async function underLease(deps: CreateDeps, job: Job): Promise<Manifest | undefined> {
+async function underLease(deps: CreateDeps, spec: BackupSpec): Promise<Manifest | undefined> {
   const { archive } = deps;
-  const { writer, clusterId, series } = job;
-  const { manifest: base, lastId } = await newestOf(deps, job, series?.trusted);
-  if (lastId === undefined && job.expectsBackups) throw emptyFolderError(archive);
+  const { writer, clusterId, series } = spec;
+  const { manifest: base, lastId } = await newestOf(deps, spec, series?.trusted);
+  if (lastId === undefined && spec.expectsBackups) throw emptyFolderError(archive);
   if ((lastId ?? '') < (series?.lastId ?? ''))
     deps.warn(
       `backup ${series?.lastId} has vanished from ${archive.store.location}, so its records are copied again; check who removes files there`,
@@ -128,11 +131,11 @@ async function underLease(deps: CreateDeps, job: Job): Promise<Manifest | undefi
     if (live.some(isFinishing)) await lease.waitFor('the end of another backup', isFinishing);
     // A prune that has missed the lease spares only the newest backup.
     if ((await archive.ids()).at(-1) !== lastId && writer !== 'full') return undefined;
-    const copies = new Copies(deps, job, base);
+    const copies = new Copies(deps, spec, base);
     await copies.load();
     try {
       const newest = { manifest: base, lastId };
-      return await copyAndComplete(deps, job, { lease, finish, claim }, copies, newest);
+      return await copyAndComplete(deps, spec, { lease, finish, claim }, copies, newest);
     } catch (error) {
       // Packs get new names, so each further attempt would add all these records again.
       if (!(error instanceof MismatchError)) await copies.save().catch(() => {});
@@ -153,16 +156,16 @@ interface JobLeases {
 
 async function copyAndComplete(
   deps: CreateDeps,
-  job: Job,
+  spec: BackupSpec,
   leases: JobLeases,
   copies: Copies,
   base: Newest,
 ): Promise<Manifest | undefined> {
   const { archive, cluster } = deps;
-  const { writer, series } = job;
+  const { writer, series } = spec;
   const { lease, finish, claim } = leases;
   if (series === undefined) await copies.save();
-  const copied = await catchUp(deps, job, leases, copies, base);
+  const copied = await catchUp(deps, spec, leases, copies, base);
   if (copied === undefined) return undefined;
   const { id, cut, content, newest } = copied;
   const generation = writer === 'full' ? generationOf(newest) + 1 : generationOf(base);
@@ -185,7 +188,7 @@ async function copyAndComplete(
     await lease.waitFor('a continuous backup', ({ name }) =>
       running.some((each) => each.name === name),
     );
-    if (generationOf(await newestOf(deps, job, manifest)) < generation) return undefined;
+    if (generationOf(await newestOf(deps, spec, manifest)) < generation) return undefined;
   }
   await copies.forget();
   for (const text of doubtsOf(cut, manifest, newest, deps.excluded)) deps.warn(text);
@@ -201,31 +204,31 @@ const nextIdMs = ({ timeMs }: Cut, { lastId }: Newest): number =>
  */
 async function catchUp(
   deps: CreateDeps,
-  job: Job,
+  spec: BackupSpec,
   { finish, claim }: JobLeases,
   copies: Copies,
   base: Newest,
 ) {
   const { clock } = deps.cluster.env;
-  const isMerged = job.series !== undefined || base.manifest?.isContinuous === true;
+  const isMerged = spec.series !== undefined || base.manifest?.isContinuous === true;
   let before = base;
   let lastMs = Number.POSITIVE_INFINITY;
   for (let stalls = 0; stalls < MAX_ATTEMPTS;) {
     const beganMs = clock.monotonicMs();
     const copied = await copyCluster(deps, copies, isMerged);
-    if (copied.content.clusterId !== job.clusterId)
-      throw otherCluster(deps.archive, job.clusterId, copied.content.clusterId);
+    if (copied.content.clusterId !== spec.clusterId)
+      throw otherCluster(deps.archive, spec.clusterId, copied.content.clusterId);
     // A continuous backup saves these requests while it is alone in the destination.
-    if (job.series === undefined || before !== base) {
+    if (spec.series === undefined || before !== base) {
       if (deps.transfer.doneBytes > 0) await copies.save();
       const { topics } = copied.content;
       // With a listing of a long history in each round, no backup would ever catch up.
       if (!deps.archive.isLong(entriesOf(topics))) await checkFiles(deps.archive, topics);
     }
     const id = await claim.take(nextIdMs(copied.cut, before));
-    const newest = await newestOf(deps, job, before.manifest, before.lastId);
+    const newest = await newestOf(deps, spec, before.manifest, before.lastId);
     // A backup on an older base would bring back the files that a --full has just replaced.
-    if (job.writer !== 'full' && generationOf(base) < generationOf(newest)) return undefined;
+    if (spec.writer !== 'full' && generationOf(base) < generationOf(newest)) return undefined;
     if (newest.lastId === before.lastId) return { ...copied, id, newest };
     await claim.release();
     const tookMs = clock.monotonicMs() - beganMs;
@@ -273,7 +276,7 @@ const generationOf = ({ manifest }: Newest): number => manifest?.generation ?? 0
 /** @param known is the response while `knownId` is the last id */
 async function newestOf(
   deps: CreateDeps,
-  { clusterId }: Job,
+  { clusterId }: BackupSpec,
   known: Manifest | undefined,
   knownId = known?.id,
 ): Promise<Newest> {

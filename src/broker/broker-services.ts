@@ -16,7 +16,7 @@ import type {
   Timers,
 } from '../env/ports.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
-import { type ReadTurns, readTurns } from '../log/read/read-turns.ts';
+import { type ReadGates, readGates } from '../log/read/read-gates.ts';
 import type { TopicLogConfig } from '../log/topic-config.ts';
 import type { LoginConfig } from '../login/login-config.ts';
 import { Logins } from '../login/logins.ts';
@@ -187,7 +187,7 @@ export interface BrokerServices extends BrokerDeps, BrokerSettings {
   readonly partitionMeters: PartitionMeters;
   readonly keyWaits: KeyWaits;
   readonly recordCache: RecordCache;
-  readonly keyReads: ReadTurns;
+  readonly keyReads: ReadGates;
   /** The fetches of Kafka's clients that need the disk. */
   readonly fetchReads: ClientReads;
   /** The pages of jobs and dead letters that this broker puts together. */
@@ -400,7 +400,7 @@ export function makeServices(
     partitionMeters: byPartition,
     keyWaits: new KeyWaits({ ...deps, replicas }),
     recordCache: new RecordCache(config.keyCacheBytes),
-    keyReads: readTurns(() => new ClientReads(2 * 1024 ** 2, memory, deps)),
+    keyReads: readGates(() => new ClientReads(2 * 1024 ** 2, memory, deps)),
     fetchReads: new ClientReads(4 * 1024 ** 2, memory, deps),
     listings,
     producerIds,

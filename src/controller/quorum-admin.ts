@@ -116,7 +116,7 @@ export class QuorumAdmin implements QuorumApi {
     return this.#voterChanges.run(steps);
   }
 
-  /** Runs the steps that take a node out, one such job at a time. */
+  /** Runs the steps that take a node out. Calls for the same node run one after another. */
   whileLeaving(id: NodeId, steps: () => Promise<void>): Promise<void> {
     const serialQueue = this.#leaving.get(id) ?? new SerialQueue();
     this.#leaving.set(id, serialQueue);

@@ -89,7 +89,7 @@ export class RecordCache {
   }
 
   #begin(): RecordPuller<Uint8Array, Uint8Array> {
-    // A turn is a whole batch here, as a permit covers only one.
+    // A visit takes a whole batch here, as a permit covers only one.
     const source = { ...this.#source, putBack: undefined, take: () => this.#takeBatch() };
     return new RecordPuller(source, new RecordDecoder({}, MAX_DECOMPRESSED_BYTES));
   }

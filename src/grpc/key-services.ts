@@ -1,5 +1,5 @@
 import type { UseCases } from '../broker/broker-api.ts';
-import { type AppendTurn, turnsOf } from '../broker/keys/append-turn.ts';
+import { type AppendLink, linksOf } from '../broker/keys/append-link.ts';
 import { limitOf } from '../broker/keys/read-key.ts';
 import { sizeOf } from '../broker/keys/record-cache.ts';
 import { Errors } from '../model/errors.ts';
@@ -49,26 +49,26 @@ export function appendService(
   broker: UseCases,
 ): ItemService<AppendRequest, KeyAppend, KeyAppended, AppendResponse> {
   /** Appends begin in the order of their request, so none waits for one that has not begun. */
-  const turns = new WeakMap<KeyAppend, AppendTurn>();
+  const links = new WeakMap<KeyAppend, AppendLink>();
   return {
     name: 'Append',
     concurrency: Number.POSITIVE_INFINITY,
     written: ({ records }) => payloadBytes(records),
     itemsOf({ appends }) {
-      for (const [append, turn] of turnsOf(appends)) turns.set(append, turn);
+      for (const [append, link] of linksOf(appends)) links.set(append, link);
       return appends;
     },
     bytesOf: heapBytesOf,
     runningBytesOf: () => HEAP_BYTES.running,
     async run(append) {
       const { correlationId } = append;
-      const turn = turns.get(append);
-      if (turn !== undefined) await turn.begin();
+      const link = links.get(append);
+      if (link !== undefined) await link.begin();
       // Hot path: a spread would copy the fields one by one.
       const { versions, conflicts, duplicate, endOffset, timestampMs, erasedJobs, principal } =
-        await broker.appendToKeys(append, turn);
+        await broker.appendToKeys(append, link);
       const error = conflicts.length > 0 ? CONFLICT : undefined;
-      turn?.end(error === undefined);
+      link?.end(error === undefined);
       return {
         correlationId,
         error,
@@ -82,7 +82,7 @@ export function appendService(
       };
     },
     refused(append, { error, message }) {
-      turns.get(append)?.end(false);
+      links.get(append)?.end(false);
       return {
         correlationId: append.correlationId,
         error: toErrorMessage(error, message),

@@ -46,18 +46,18 @@ export class Verifier {
         this.#checks.set(copy, new PartitionCheck(this.#deps.cluster, copy, copier.pieceBytes));
     const checks = [...this.#checks.values()];
     for (const check of checks) check.beginRound();
-    const turns = Map.groupBy(checks, (check) => {
+    const sets = Map.groupBy(checks, (check) => {
       const isCompacted = check.copy.target.tombstoneMs !== undefined;
       return isCompacted && check.to - check.offset > LARGE_OFFSETS ? check : 'together';
     });
-    await copier.during(this.#read([...turns.values()]));
+    await copier.during(this.#read([...sets.values()]));
     return checks.filter((check) => !check.endRound()).length === 0;
   }
 
   /** The copier finds new leaders and log starts meanwhile. */
-  async #read(turns: readonly PartitionCheck[][]): Promise<void> {
+  async #read(sets: readonly PartitionCheck[][]): Promise<void> {
     const { kafka, transfer } = this.#deps;
-    for (const checks of turns)
+    for (const checks of sets)
       while (checks.filter((check) => check.hasMore()).length > 0)
         await this.#copier.endure(() =>
           atLeaders(

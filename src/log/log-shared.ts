@@ -11,7 +11,7 @@ import type { LogConfig } from './log-config.ts';
 import type { LogReports } from './log-reports.ts';
 import type { ReadAhead } from './read/read-ahead.ts';
 import type { ReadBuffers } from './read/read-buffers.ts';
-import type { ReadTurns } from './read/read-turns.ts';
+import type { ReadGates } from './read/read-gates.ts';
 import type { TailCache } from './read/tail-cache.ts';
 import type { RemoteLogs } from './remote-logs.ts';
 import type { SegmentReaders } from './segment/segment-readers.ts';
@@ -57,7 +57,7 @@ export interface LogShared {
   /** A truncation rebuilds the derived state from the log, and a deposed leader truncates all. */
   readonly rebuilds: Semaphore;
   /** A `point` or `nearby` read holds a whole batch, however little of it the reader wants. */
-  readonly lookUps: ReadTurns;
+  readonly lookUps: ReadGates;
   readonly writers: WriteHandles;
   readonly cache: TailCache;
   remote: RemoteLogs;

@@ -22,7 +22,7 @@ const OVERLOADED = new ApiError(Errors.BROKER_OVERLOADED, 'too many logins wait;
  */
 export class CheckQueue {
   readonly #env: { readonly clock: Clock; readonly timers: Timers };
-  /** By address. The first one has the next turn. */
+  /** By address. The first one is served next. */
   readonly #waiting = new Map<string, (() => Promise<boolean>)[]>();
   readonly #pending = new Map<string, Promise<unknown>>();
   #isRunning = false;

@@ -83,7 +83,7 @@ export class KeyThrottle {
     if (key === undefined) return false;
     const first = key.next ?? key.held.find((each) => this.#hasSlot(key, each)) ?? job;
     if (first === job && this.#hasSlot(key, job) && this.#startMs(key) <= nowMs) return false;
-    this.#endTurn(job);
+    this.#clearNext(job);
     key.held.push(job);
     this.#changed.add(key);
     return true;
@@ -105,7 +105,7 @@ export class KeyThrottle {
     key.running++;
     this.#spend(key, 1, nowMs);
     this.#madeUpMs.set(job, this.#recoveredMs(key, 0) + BURST_MS + key.refundedMs);
-    this.#endTurn(job);
+    this.#clearNext(job);
   }
 
   /**
@@ -132,7 +132,7 @@ export class KeyThrottle {
   }
 
   finish(job: Job): void {
-    this.#endTurn(job);
+    this.#clearNext(job);
     const key = this.#started.get(job);
     if (key === undefined) return;
     this.#started.delete(job);
@@ -225,7 +225,7 @@ export class KeyThrottle {
     this.#changed.add(key);
   }
 
-  #endTurn(job: Job): void {
+  #clearNext(job: Job): void {
     const key = this.#next.get(job);
     if (key === undefined) return;
     this.#next.delete(job);

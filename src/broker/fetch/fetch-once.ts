@@ -131,7 +131,7 @@ export class FetchOnce {
   readonly #terms: FetchTerms;
   readonly #diskReads: ClientReads | undefined;
   /** Set from the first read of the disk until the end of that round of reads. */
-  #endTurn: (() => void) | undefined;
+  #leaveGate: (() => void) | undefined;
   #deadlineMs: number;
   #selection: FetchSelection = { requests: [] };
   #wait: FetchWait | null = null;
@@ -239,8 +239,8 @@ export class FetchOnce {
       release(readings);
       throw error;
     } finally {
-      this.#endTurn?.();
-      this.#endTurn = undefined;
+      this.#leaveGate?.();
+      this.#leaveGate = undefined;
     }
     return readings;
   }
@@ -273,9 +273,9 @@ export class FetchOnce {
     if (maxBytes === 0 && isInside && !mayExceed) return nothing(partition, from, isolation);
     const endOffset = partition.readableEnd(isolation);
     const needsDisk = from < endOffset && partition.log.isOnlyOnDisk(from);
-    if (needsDisk && this.#diskReads !== undefined && this.#endTurn === undefined)
-      return this.#diskReads.take().then((endTurn) => {
-        this.#endTurn = endTurn;
+    if (needsDisk && this.#diskReads !== undefined && this.#leaveGate === undefined)
+      return this.#diskReads.take().then((leaveGate) => {
+        this.#leaveGate = leaveGate;
         return request;
       });
     const aborted = isolation === 'read_committed' ? partition.log.abortedBatches : undefined;

@@ -11,7 +11,7 @@ import { withPrincipal } from '../../records/principal-header.ts';
 import type { KeyAppend, KeyAppended, KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { RequestMemory } from '../../rpc/memory/request-memory.ts';
 import type { PartitionMeters } from '../monitoring/partition-meters.ts';
-import type { AppendTurn } from './append-turn.ts';
+import type { AppendLink } from './append-link.ts';
 import { checkDeduplicated, findOriginal } from './deduplication.ts';
 import { idBytes, type KeyDeps, KeyedPartition } from './keyed-partition.ts';
 import { byKey, type PlacedRecord, readAppend, versionsOf } from './stored-records.ts';
@@ -53,7 +53,7 @@ export async function appendToKeys(
   deps: AppendDeps & { readonly caller: Pick<Caller, 'principal'> },
   append: KeyAppend,
   guard?: AppendGuard,
-  turn?: AppendTurn,
+  link?: AppendLink,
 ): Promise<AppendResult> {
   const { records, conditions } = append;
   checkAppend(append);
@@ -114,9 +114,9 @@ export async function appendToKeys(
         await checking;
         continue;
       }
-      turn?.check(keyed.partition.leader);
+      link?.check(keyed.partition.leader);
       const { baseOffset, lastOffset, logAppendTimeMs } = store(deps, keyed, batch, records.length);
-      turn?.end(true);
+      link?.end(true);
       await keyed.committed(lastOffset);
       const timestampMs = logAppendTimeMs < 0 ? nowMs : logAppendTimeMs;
       return { ...resultOf(keyed, placedAt(baseOffset, records), false, timestampMs), principal };

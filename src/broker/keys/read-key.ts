@@ -6,7 +6,7 @@ import {
   pointerTo,
 } from '../../log/derived/keys/entries.ts';
 import type { KeyTables } from '../../log/derived/keys/key-tables.ts';
-import type { ReadTurns } from '../../log/read/read-turns.ts';
+import type { ReadGates } from '../../log/read/read-gates.ts';
 import type { Caller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
@@ -20,7 +20,7 @@ const TIMEOUT_MS = 30_000;
 
 export interface ReadDeps extends KeyDeps {
   readonly recordCache: RecordCache;
-  readonly keyReads: ReadTurns;
+  readonly keyReads: ReadGates;
   readonly caller: Pick<Caller, 'signal'>;
 }
 
@@ -150,7 +150,7 @@ async function readOnce(
   return { ...result, appendVersion: own?.version ?? at };
 }
 
-/** Takes a turn among the node's reads. Many may wait for it, so they hold only their pointers. */
+/** Passes the gate of the node's reads. Many may wait there, so they hold only their pointers. */
 function load(
   { keyReads, caller }: ReadDeps,
   { partition }: KeyedPartition,

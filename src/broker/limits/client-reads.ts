@@ -44,7 +44,7 @@ export class ClientReads {
     }
   }
 
-  /** Like `run`. The turn lasts until the result is called. */
+  /** Like `run`. The read counts until the result is called. */
   take(): Promise<() => void> {
     return new Promise((granted) => void this.run(() => new Promise<void>((end) => granted(end))));
   }

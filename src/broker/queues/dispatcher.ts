@@ -264,7 +264,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       this.wake();
     }
     if (memory.keepsIdleOpen) return;
-    // New rings start their turns anew, which would favour the first partitions of a backlog.
+    // New rings start at their first partition, which would favour the first partitions of a backlog.
     const isBusy =
       this.wantsJobs && this.#partitions.values().some((of) => of.backlog(nowMs()) > 0);
     if (!isBusy || !memory.mayOpen(0)) this.#leads.rest();

@@ -1,4 +1,4 @@
-import type { ReadTurns } from '../../log/read/read-turns.ts';
+import type { ReadGates } from '../../log/read/read-gates.ts';
 import { redriveTopicOf } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
@@ -41,22 +41,22 @@ export interface FoundJobs {
 /** Reads the records of one partition for one queue. Its methods throw `ApiError`. */
 export class JobRecords {
   readonly #partition: Partition;
-  readonly #reads: ReadTurns | undefined;
+  readonly #reads: ReadGates | undefined;
   /** Whether it is the partition through which dead letters return. */
   readonly isRedrive: boolean;
 
   /**
    * @param reads shared by the queues of a node, as the size of a read is known only afterwards. The
-   * log's own turns end with each read from disk, and so do not limit what a search collects.
+   * log's own gate covers only each read from disk, and so does not limit what a search collects.
    */
-  constructor(queue: string, partition: Partition, reads?: ReadTurns) {
+  constructor(queue: string, partition: Partition, reads?: ReadGates) {
     this.#partition = partition;
     this.#reads = reads;
     this.isRedrive = partition.topicPartition.topic === redriveTopicOf(queue);
   }
 
   walk(from: number, options: ReadOptions = NEXT_JOBS): Promise<RecordWalk> {
-    return this.#inTurn(from, () => this.#walk(from, options));
+    return this.#gated(from, () => this.#walk(from, options));
   }
 
   /**
@@ -64,7 +64,7 @@ export class JobRecords {
    * pass for a deleted record.
    */
   walkCommitted(from: number): Promise<RecordWalk> {
-    return this.#inTurn(from, () => this.#walkCommitted(from));
+    return this.#gated(from, () => this.#walkCommitted(from));
   }
 
   /**
@@ -119,10 +119,10 @@ export class JobRecords {
   /** Reads the records of jobs, the lowest offset first. It decides on one job at least. */
   find(wanted: readonly Job[]): Promise<FoundJobs> {
     const jobs = wanted.toSorted((a, b) => a.offset - b.offset);
-    return this.#inTurn(jobs[0]?.offset, () => this.#find(jobs));
+    return this.#gated(jobs[0]?.offset, () => this.#find(jobs));
   }
 
-  #inTurn<T>(from: number | undefined, read: () => Promise<T>): Promise<T> {
+  #gated<T>(from: number | undefined, read: () => Promise<T>): Promise<T> {
     if (from === undefined || this.#reads === undefined) return read();
     return this.#reads[this.#partition.log.isEvicted(from) ? 'bucket' : 'disk'].run(read);
   }

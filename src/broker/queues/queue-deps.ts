@@ -1,6 +1,6 @@
 import type { Semaphore } from '../../env/concurrency.ts';
 import type { Clock, Random, Timers } from '../../env/ports.ts';
-import type { ReadTurns } from '../../log/read/read-turns.ts';
+import type { ReadGates } from '../../log/read/read-gates.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
 import type { QueueMemory } from '../../queue/queue-memory.ts';
@@ -48,7 +48,7 @@ export interface QueueDeps {
   readonly loads: LoadLine;
   readonly growthAnswers: GrowthAnswers;
   /** Of all queues of the node: their reads of the disk, and their copies to dead letters. */
-  readonly reads: ReadTurns;
+  readonly reads: ReadGates;
   readonly copies: Semaphore;
   readonly erasures: Pick<Erasures, 'ofCopies' | 'ofEvents'>;
   /** The wall clock for due times. It leaves out jumps that are soon taken back. */

@@ -3,7 +3,7 @@ import { unknownQueue } from '../../controller/queues/queues.ts';
 import { delay, nextTurn, withTimeout } from '../../env/abortable.ts';
 import { Semaphore } from '../../env/concurrency.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
-import { readTurns } from '../../log/read/read-turns.ts';
+import { readGates } from '../../log/read/read-gates.ts';
 import { isEventStore, type TopicImage, topicByName, topicState } from '../../metadata/image.ts';
 import { queuesOf } from '../../metadata/queue-index.ts';
 import {
@@ -140,7 +140,7 @@ export class Queues implements TopicListener {
       ...deps,
       loads: new LoadLine(deps.background),
       growthAnswers: new GrowthAnswers(deps.clock),
-      reads: readTurns(() => new Semaphore(READS_AT_A_TIME)),
+      reads: readGates(() => new Semaphore(READS_AT_A_TIME)),
       copies: new Semaphore(COPIES_AT_A_TIME),
       coordinatorOf: async (queueId) => this.#peers.at(await this.coordinator.find(queueId)),
       nowMs: () => this.nowMs(),

@@ -50,7 +50,7 @@ export class Successors {
         this.bytes += bytesOf(offer.record);
       }
     } catch (error) {
-      // The jobs before an unreadable record must still run. The reader reports it in its turn.
+      // The jobs before an unreadable record must still run. The reader reports it when it gets there.
       if (!(error instanceof ApiError)) throw error;
     }
   }

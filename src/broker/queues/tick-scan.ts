@@ -72,7 +72,7 @@ export class TickScan {
       while (seen.to < end && !this.#owner.signal.aborted) await this.#readNext(seen);
     } catch (err) {
       if (!(err instanceof ApiError)) throw err;
-      // The jobs before unreadable records must still run. The reader reports those in their turn.
+      // The jobs before unreadable records must still run. The reader reports those when it gets there.
       seen.to = end;
     }
     this.#isScanning = false;

@@ -315,7 +315,7 @@ export class ScheduleShard {
   }
 
   #tick(): void {
-    // This round does what was asked for while it waited for its turn.
+    // This round does what was asked for while it waited to begin.
     this.#alarm?.cancel();
     const window = this.#window;
     if (window === null) return;

@@ -1,7 +1,7 @@
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { KeyAppend, KeyRead } from '../../rpc/generated/varve/v1/key.ts';
+import type { AppendLink } from '../keys/append-link.ts';
 import { type AppendResult, appendToKeys } from '../keys/append-to-keys.ts';
-import type { AppendTurn } from '../keys/append-turn.ts';
 import { ErasedKeys, erasureOfRecords } from '../keys/erasure.ts';
 import type { KeyWait } from '../keys/key-waits.ts';
 import { type ReadResult, readKey } from '../keys/read-key.ts';
@@ -11,7 +11,7 @@ import type { Context, UseCaseTable } from './use-case.ts';
 
 /** The use cases of topics with a key index. `key.proto` documents their fields. */
 export interface KeyUseCases {
-  appendToKeys(append: KeyAppend, turn?: AppendTurn): Promise<AppendResult>;
+  appendToKeys(append: KeyAppend, link?: AppendLink): Promise<AppendResult>;
   readKey(read: KeyRead): Promise<ReadResult>;
   waitForKey(read: KeyRead): KeyWait;
 }
@@ -22,10 +22,10 @@ const outcomeOf = ({ conflicts }: AppendResult) =>
 async function eraseKeys(
   context: Context,
   append: KeyAppend,
-  turn?: AppendTurn,
+  link?: AppendLink,
 ): Promise<AppendResult> {
   const guard = new Erasing(context).guardOf(append, ErasedKeys.ofRecords(append.records));
-  const result = await appendToKeys(context, append, guard, turn);
+  const result = await appendToKeys(context, append, guard, link);
   return result.conflicts.length > 0 ? result : { ...result, erasedJobs: { queues: guard.report } };
 }
 
@@ -36,7 +36,7 @@ export const keyUseCases: UseCaseTable<KeyUseCases> = {
       onTopic('Write', topic),
       ...(conditions.length > 0 ? [onTopic('Read', topic)] : []),
     ],
-    async run(context, append, turn) {
+    async run(context, append, link) {
       const erasure = erasureOfRecords(append.records);
       // In a table or an ordinary topic such a record is a plain tombstone.
       const kind =
@@ -51,10 +51,10 @@ export const keyUseCases: UseCaseTable<KeyUseCases> = {
         ? new Erasing(context).run(
             append,
             erasure,
-            () => eraseKeys(context, append, turn),
+            () => eraseKeys(context, append, link),
             outcomeOf,
           )
-        : appendToKeys(context, append, undefined, turn));
+        : appendToKeys(context, append, undefined, link));
       context.meters.keyAppended(result);
       return result;
     },

@@ -5,8 +5,8 @@ import type { PartitionReader } from './partition-reader.ts';
 import type { Failure, Puller } from './pull-iterator.ts';
 import { type Decoded, type RecordDecoder, Unreadable } from './record-decoder.ts';
 
-/** The records of a partition's turn, in a loop over single records. */
-export const TURN_RECORDS = 8;
+/** The records that one visit to a partition takes, in a loop over single records. */
+export const VISIT_RECORDS = 8;
 
 /** The source from which a loop over a consumer reads. */
 export interface BatchSource {
@@ -86,12 +86,12 @@ abstract class DecodingPuller<K, V, T> implements Puller<T> {
 
 /** Decodes fetched batches, and hands a consumer's loop one record at a time. */
 export class RecordPuller<K, V> extends DecodingPuller<K, V, ConsumerRecord<K, V>> {
-  /** The records that are left of the partition's turn. */
-  #turnLeft = 0;
+  /** The records that are left of this visit. */
+  #visitLeft = 0;
 
   // Hot path: what only the end of a batch needs stays out, so that V8 inlines the rest.
   pull(): Pulled<ConsumerRecord<K, V>> {
-    if (--this.#turnLeft <= 0) this.endTurn();
+    if (--this.#visitLeft <= 0) this.endVisit();
     const current = this.#moveOn(this.current) ? this.current : this.#nextBatch();
     if (current === undefined) return undefined;
     const decoded = this.decoder.decode(current.cursor, current.reader);
@@ -99,10 +99,10 @@ export class RecordPuller<K, V> extends DecodingPuller<K, V, ConsumerRecord<K, V
     return this.#handOut(decoded, current);
   }
 
-  /** Lets the next partition have its turn. */
-  endTurn(): void {
+  /** Goes on to the next partition. */
+  endVisit(): void {
     const { current } = this;
-    this.#turnLeft = TURN_RECORDS;
+    this.#visitLeft = VISIT_RECORDS;
     if (current === undefined || isStale(current) || current.cursor.isAtEnd) return;
     if (this.source.putBack?.(current)) this.current = undefined;
   }
@@ -120,7 +120,7 @@ export class RecordPuller<K, V> extends DecodingPuller<K, V, ConsumerRecord<K, V
 
   /** The next batch that has a wanted record, with its cursor there. */
   #nextBatch(): Current | undefined {
-    this.#turnLeft = TURN_RECORDS;
+    this.#visitLeft = VISIT_RECORDS;
     do {
       const ended = this.current;
       this.current = undefined;

@@ -70,8 +70,8 @@ export class DecodeRetries {
     }
   }
 
-  /** For a record whose own time is over. True counts as its turn. */
-  #takeTurnToGiveUp({ place, isSerial }: Attempts<unknown>): boolean {
+  /** For a record whose own time is over. True counts as given up. */
+  #claimGiveUp({ place, isSerial }: Attempts<unknown>): boolean {
     if (!isSerial || this.#timeoutMs === 0) return true;
     const nowMs = this.#env.clock.monotonicMs();
     if (nowMs - this.#lastGivenUpMs < this.#timeoutMs) return false;
@@ -123,7 +123,7 @@ export class DecodeRetries {
     let failure = first;
     while (failure instanceof TransientFailure) {
       const err = failure.cause;
-      if (!isWanted() || (retry.isLast && this.#takeTurnToGiveUp(attempts))) throw err;
+      if (!isWanted() || (retry.isLast && this.#claimGiveUp(attempts))) throw err;
       this.#warn(message, place, err);
       await retry.pause();
       if (!isWanted()) throw err;

@@ -37,7 +37,7 @@ export class FetchBuffer {
   readonly #events: FetchBufferEvents;
   readonly #lanes = new WeakMap<PartitionReader, Lane>();
   readonly #filled = new Set<Lane>();
-  /** Lanes that have lost their turn because too much is decompressed. They come first. */
+  /** Lanes that have been passed over because too much is decompressed. They come first. */
   readonly #deferred = new Set<Lane>();
   #laneCount = 0;
   /** The lane whose turn it is. It is not in `#order` meanwhile. */
@@ -136,7 +136,7 @@ export class FetchBuffer {
   }
 
   /**
-   * Ends the turn within the last batch, which `take` returns again in its lane's next turn. False
+   * Ends the visit within the last batch, which `take` returns again at its lane's next visit. False
    * if the caller is to read on, because no other lane waits, or too much is decompressed.
    */
   putBack(fetched: FetchedBatch): boolean {

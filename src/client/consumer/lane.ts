@@ -49,7 +49,7 @@ export class Lane {
   isBehind = true;
   /** Its partition had no backlog when the first of its batches came. */
   wasCaughtUp = false;
-  /** Whether it waits for its turn. Only its `LaneOrder` uses this and the next two. */
+  /** Whether it waits for a visit. Only its `LaneOrder` uses this and the next two. */
   isQueued = false;
   timestampMs = 0;
   readonly rank: number;
@@ -75,7 +75,7 @@ export class Lane {
     return this.#unreadBytes + this.#takenBytes;
   }
 
-  /** The batch with which its next turn goes on. */
+  /** The batch with which its next visit goes on. */
   get partlyRead(): FetchedBatch | undefined {
     return this.#partlyRead;
   }
@@ -187,7 +187,7 @@ export class Lane {
 
 /** Decides which lane is read next. */
 export interface LaneOrder {
-  /** The lane has changed, or its turn has ended. */
+  /** The lane has changed, or its visit has ended. */
   update(lane: Lane): void;
   /** Whether `next` has a lane. */
   readonly hasNext: boolean;

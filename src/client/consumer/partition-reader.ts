@@ -52,7 +52,7 @@ export class PartitionReader implements TopicPartition {
   /** False until the start offset is known. Nothing is fetched before. */
   isPlaced = false;
   isPaused = false;
-  /** `run` has enough of its records, so it gets no turn. It keeps what is buffered. */
+  /** `run` has enough of its records, so it gets no visit. It keeps what is buffered. */
   isBlocked = false;
   /** The reader waits for an offset, or has failed: nothing is fetched. */
   isHalted = false;

@@ -1,7 +1,7 @@
 import { Fifo } from '../fifo.ts';
 import type { Lane, LaneOrder } from './lane.ts';
 
-/** Gives each partition that has records a turn, so none waits for the backlog of another. Pure. */
+/** Visits each partition that has records, so none waits for the backlog of another. Pure. */
 export class RoundRobin implements LaneOrder {
   readonly #lanes = new Fifo<Lane>();
 

@@ -54,7 +54,7 @@ export class HeldPartition extends PartitionReader {
   tombstonesSeenTo: number | undefined;
   /** The work that the member waits for before it gives up the partition. */
   awaitedCount = 0;
-  /** By offset. They outlive the jobs of `run`, so that a pause or `giveUp` does not reset them. */
+  /** By offset. They outlive the items of `run`, so that a pause or `giveUp` does not reset them. */
   readonly retries: Map<number, Retries> = new Map();
   readonly #rules: HeldRules;
   /** The id of the work on each open record; null while the record is queued. */

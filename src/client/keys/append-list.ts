@@ -56,7 +56,7 @@ export class ListedAppend {
 
 /** The appends of one key, in their order. */
 class KeyAppends extends Chain<ListedAppend> {
-  turn: Link<KeyAppends> | undefined;
+  inLine: Link<KeyAppends> | undefined;
 }
 
 /**
@@ -71,7 +71,7 @@ export class AppendList {
   readonly #onEmpty: (() => void) | undefined;
   readonly #keys = new Map<string, KeyAppends>();
   /** The key that has waited longest for an outcome comes first. */
-  readonly #turns = new Chain<KeyAppends>();
+  readonly #line = new Chain<KeyAppends>();
   #stream: KeyStream | undefined;
   #window = MAX_WINDOW;
   #retry: Retry;
@@ -99,7 +99,7 @@ export class AppendList {
     const listed = new ListedAppend(append, settle);
     const key = this.#keys.get(append.keyName) ?? new KeyAppends();
     this.#keys.set(append.keyName, key);
-    key.turn ??= this.#turns.push(key);
+    key.inLine ??= this.#line.push(key);
     listed.link = key.push(listed);
     if (!this.#isRunning) void this.#run();
     return listed;
@@ -145,8 +145,8 @@ export class AppendList {
     key.remove(listed.link);
     listed.link = undefined;
     if (wasFirst) {
-      this.#turns.remove(key.turn!);
-      if (key.size > 0) key.turn = this.#turns.push(key);
+      this.#line.remove(key.inLine!);
+      if (key.size > 0) key.inLine = this.#line.push(key);
       else this.#keys.delete(keyName);
     }
     if (listed.attempt !== undefined) this.#stream!.withdraw(listed.attempt);
@@ -163,7 +163,7 @@ export class AppendList {
     // The appends of one turn share an attempt.
     await nextTurn(env.timers);
     while (!this.isEmpty) {
-      const first = this.#turns.first!.first!;
+      const first = this.#line.first!.first!;
       const item = first.append.item();
       const stream = router.streamFor(APPENDS, item);
       this.lastError =
@@ -197,7 +197,7 @@ export class AppendList {
     this.#stream = stream;
     const sent: ListedAppend[] = [];
     const list = { bytes: 0 };
-    const next = Array.from(this.#turns[Symbol.iterator]().take(this.#window), (key) => key.first!);
+    const next = Array.from(this.#line[Symbol.iterator]().take(this.#window), (key) => key.first!);
     for (const listed of next.values().take(this.#window)) {
       const { keyName, bytes } = listed.append;
       if (list.bytes > 0 && list.bytes + bytes > stream.messageBytes) break;

@@ -10,9 +10,9 @@ export interface Applicant {
   /**
    * Admits records, up to about one batch. Says how many if others still wait for space.
    *
-   * @param isItsTurn without it, only the reserve may be used
+   * @param isFirstInLine without it, only the reserve may be used
    */
-  admit(isItsTurn: boolean): 'done' | 'some' | 'none';
+  admit(isFirstInLine: boolean): 'done' | 'some' | 'none';
 }
 
 /** In place of a record's index, for a call that wants the outcome of the whole batch. */
@@ -29,7 +29,7 @@ export class Admission {
   readonly #accumulator: RecordAccumulator;
   readonly #sender: Sender;
   readonly #calls: WaitingCalls;
-  /** The first has its turn. */
+  /** The first is served next. */
   readonly #applicants = new Set<Applicant>();
   readonly #lines = new WeakMap<ProducerBatch, Line<number>>();
   #awaitsSpace = false;
@@ -58,10 +58,13 @@ export class Admission {
     topic: TopicQueues,
     partition: number,
     { record, isPinned }: { readonly record: NewRecord; readonly isPinned: boolean },
-    isItsTurn: boolean,
+    isFirstInLine: boolean,
   ): boolean {
     const { sinceMs } = call;
-    const batch = this.#accumulator.appendWaiting(topic, record, partition, { sinceMs, isItsTurn });
+    const batch = this.#accumulator.appendWaiting(topic, record, partition, {
+      sinceMs,
+      isFirstInLine,
+    });
     if (batch === undefined) return false;
     if (isPinned) batch.pinLast();
     call.moveTo(this.lineOf(batch), batch.recordCount - 1);
@@ -104,22 +107,22 @@ export class Admission {
   /** The first record of a partition's line has changed. */
   apply(applicant: Applicant): void {
     const [first = applicant] = this.#applicants;
-    const isItsTurn = first === applicant;
-    let result = applicant.admit(isItsTurn);
-    while (result === 'some') result = applicant.admit(isItsTurn);
+    const isFirstInLine = first === applicant;
+    let result = applicant.admit(isFirstInLine);
+    while (result === 'some') result = applicant.admit(isFirstInLine);
     if (result === 'none') {
       this.#applicants.add(applicant);
       this.#awaitSpace();
-    } else if (this.#applicants.delete(applicant) && isItsTurn) this.share();
+    } else if (this.#applicants.delete(applicant) && isFirstInLine) this.share();
   }
 
   /** Gives out the space that there is. */
   share(): void {
-    let isItsTurn = true;
+    let isFirstInLine = true;
     // An applicant that has got something goes to the end, where this loop meets it again.
     for (const applicant of this.#applicants) {
-      const result = applicant.admit(isItsTurn);
-      if (result === 'none') isItsTurn = false;
+      const result = applicant.admit(isFirstInLine);
+      if (result === 'none') isFirstInLine = false;
       else this.#applicants.delete(applicant);
       if (result === 'some') this.#applicants.add(applicant);
     }

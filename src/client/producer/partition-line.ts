@@ -71,7 +71,7 @@ export class PartitionLine implements Applicant {
     this.#ids.add(call, record);
   }
 
-  admit(isItsTurn: boolean): 'done' | 'some' | 'none' {
+  admit(isFirstInLine: boolean): 'done' | 'some' | 'none' {
     const { admission } = this.#deps;
     let bytes = 0;
     let call = this.#plain.first;
@@ -80,7 +80,7 @@ export class PartitionLine implements Applicant {
       const { item } = call;
       const hasMoved =
         bytes < this.#topic.batchBytes &&
-        admission.append(call, this.#topic, this.#partition, item, isItsTurn);
+        admission.append(call, this.#topic, this.#partition, item, isFirstInLine);
       if (!hasMoved) break;
       this.#leaveOrder(item);
       bytes += ProducerBatch.boundOf(item.record);

@@ -152,10 +152,10 @@ export class RecordAccumulator {
     topic: TopicQueues,
     record: NewRecord,
     partition: number,
-    { sinceMs, isItsTurn }: { readonly sinceMs: number; readonly isItsTurn: boolean },
+    { sinceMs, isFirstInLine }: { readonly sinceMs: number; readonly isFirstInLine: boolean },
   ): ProducerBatch | undefined {
     const bound = ProducerBatch.boundOf(record);
-    if (!(isItsTurn && this.#fits(bound)) && !this.#fitsReserve(topic, partition, bound))
+    if (!(isFirstInLine && this.#fits(bound)) && !this.#fitsReserve(topic, partition, bound))
       return undefined;
     const queue = topic.queues[partition];
     if (queue !== undefined) this.closeIfOld(queue, sinceMs);

@@ -11,8 +11,8 @@ import { groupSettings } from '../group/group-options.ts';
 import type { GroupDeps } from '../group/group-start.ts';
 import type { HeldPartition } from '../group/held-partition.ts';
 import { CallContext } from '../group/run/handler-call.ts';
-import { jobOf, readAgain } from '../group/run/job-reader.ts';
-import type { Job } from '../group/run/partition-jobs.ts';
+import { itemOf, readAgain } from '../group/run/item-reader.ts';
+import type { RunItem } from '../group/run/partition-items.ts';
 import { RecordRunner } from '../group/run/record-runner.ts';
 import { type RunSettings, runSettings } from '../group/run/run-options.ts';
 import { isPromise } from '../is-promise.ts';
@@ -122,7 +122,7 @@ export class RunningPipeline {
       decoder,
       yielder: deps.yielder,
       logger: deps.logger,
-      mayStart: (job) => this.#hasSpaceFor(job),
+      mayStart: (item) => this.#hasSpaceFor(item),
     });
     const done = this.#end(runner.run());
     this.handle = Object.assign(done, {
@@ -203,12 +203,12 @@ export class RunningPipeline {
     passedOn: readonly Field[][],
   ): Promise<EncodedRecord[]> {
     if (passedOn.flat().length === 0) return results;
-    const job = jobOf(record);
-    const read = await readAgain(job, this.#decoder);
+    const item = itemOf(record);
+    const read = await readAgain(item, this.#decoder);
     return results.map((result, at) => {
       const own = { ...result.record };
       for (const field of passedOn[at]!) {
-        const bytes = job.source![field];
+        const bytes = item.source![field];
         // A view would keep its whole response in memory.
         if (isDeepStrictEqual(record[field], read[field]))
           own[field] = bytes && new Uint8Array(bytes);
@@ -234,13 +234,13 @@ export class RunningPipeline {
   }
 
   /** A full buffer stops only the partitions that have more than their share of it. */
-  #hasSpaceFor(job: Job): boolean {
+  #hasSpaceFor(item: RunItem): boolean {
     const { bufferBytes } = this.#transactor.settings;
-    const { held, oldest } = job.partition;
+    const { held, oldest } = item.partition;
     if (this.#results.bytes < bufferBytes) return true;
     if (this.#results.bytesOf(held) < bufferBytes / this.#driver.state.held.all.length) return true;
     // No commit can free the results behind the first unfinished record.
-    return job === oldest && !isDue(held);
+    return item === oldest && !isDue(held);
   }
 }
 

@@ -57,7 +57,7 @@ export class TransactionalProducer<
   readonly #transactor: Transactor;
   /** Aborts when `close` no longer waits for the application. */
   readonly #abandoned = new AbortController();
-  readonly #turns = new KeyedMutex();
+  readonly #mutex = new KeyedMutex();
   readonly #unfinished = new Set<Promise<unknown>>();
   readonly #closing = new Closing();
   /** Starts the timeout of the function that is running. */
@@ -83,7 +83,7 @@ export class TransactionalProducer<
     const signal = signalOf('`transaction`', options);
     signal?.throwIfAborted();
     const call = new TransactionCall(signal);
-    const running = this.#inTurn(call, () => this.#run(work, call));
+    const running = this.#exclusively(call, () => this.#run(work, call));
     const forget = (): void => void this.#unfinished.delete(running);
     this.#unfinished.add(running);
     void running.then(forget, forget);
@@ -117,7 +117,7 @@ export class TransactionalProducer<
    * Waits for earlier transactions. The deadline breaks the deadlock if the running transaction
    * awaits this one.
    */
-  async #inTurn<T>(call: TransactionCall, run: () => Promise<T>): Promise<T> {
+  async #exclusively<T>(call: TransactionCall, run: () => Promise<T>): Promise<T> {
     const subject = 'the wait for the earlier transactions of this producer (deliveryTimeoutMs)';
     const { deliveryTimeoutMs } = this.#transactor.settings;
     const deadline = new Deadline(
@@ -131,7 +131,7 @@ export class TransactionalProducer<
       deadline.dispose();
       return run();
     };
-    return await this.#turns.run([''], deadline, begin).finally(() => deadline.dispose());
+    return await this.#mutex.run([''], deadline, begin).finally(() => deadline.dispose());
   }
 
   async #run<T>(

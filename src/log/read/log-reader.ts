@@ -42,7 +42,7 @@ export class LogReader {
     range: BatchRange,
     intervalBytes: number,
     purpose: ReadPurpose,
-    hasTurn = false,
+    isAdmitted = false,
   ): LogReadOutcome | Promise<LogReadOutcome> {
     const { logStartOffset, logEndOffset, tail } = this.#state;
     const { from, maxBytes } = range;
@@ -60,7 +60,7 @@ export class LogReader {
       return { ok: true, batches, bytes, nextOffset };
     }
     const rest = { from, maxBytes, endOffset };
-    if (!hasTurn && (purpose === 'point' || purpose === 'nearby'))
+    if (!isAdmitted && (purpose === 'point' || purpose === 'nearby'))
       return this.#shared.lookUps[isEvicted ? 'bucket' : 'disk'].run(
         async () => await this.read(rest, intervalBytes, purpose, true),
       );

@@ -57,7 +57,7 @@ function createServer(options: ListenOptions, timers: Timers): Server {
   const { tls, handshakeTimeoutMs } = options;
   const limits: ServerOptions = {
     maxHeaderSize: MAX_HEADER_BYTES,
-    // Node reads so far ahead of a body that waits for its turn, and thousands may wait.
+    // Node reads so far ahead of a body that waits for memory, and thousands may wait.
     highWaterMark: 4 * 1024,
     // A gateway with the same limit must close first, or it may reuse a connection that is closing.
     keepAliveTimeout: timeout(1.05 * options.connectionIdleMs),

@@ -224,7 +224,7 @@ export class TierLeader {
     await this.#deps.permits.erase.run(async () => {
       while (this.#isErasureDue) {
         await this.#eraseSome();
-        // One pass is a turn, as the next may always be due by then.
+        // It stops after one pass, as the next may always be due by then.
         if (this.#erasure === undefined) break;
       }
     });

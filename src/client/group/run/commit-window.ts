@@ -29,13 +29,13 @@ export class CommitWindow {
   /** The count of added records, or while closed of finished ones, at which to check again. */
   #checkAt = 0;
 
-  isOpen(jobs: Gaps): boolean {
-    const { size, addedCount, held } = jobs;
+  isOpen(items: Gaps): boolean {
+    const { size, addedCount, held } = items;
     // The gaps of an earlier commit add nothing to the next one.
     if (size < SAFE_GAPS || held.isReadingGaps) return true;
     const finishedCount = addedCount - size;
     if ((this.#isOpen ? addedCount : finishedCount) < this.#checkAt) return this.#isOpen;
-    this.#isOpen = held.position - jobs.oldest!.offset < SAFE_OFFSETS || fits(jobs);
+    this.#isOpen = held.position - items.oldest!.offset < SAFE_OFFSETS || fits(items);
     this.#checkAt = this.#isOpen
       ? addedCount + ADDED_BETWEEN_CHECKS
       : finishedCount + FINISHED_BETWEEN_CHECKS;
@@ -43,5 +43,5 @@ export class CommitWindow {
   }
 }
 
-const fits = (jobs: Gaps): boolean =>
-  packedGaps(jobs.toArray().map(({ offset }) => offset)).length <= MAX_PACKED_BYTES;
+const fits = (items: Gaps): boolean =>
+  packedGaps(items.toArray().map(({ offset }) => offset)).length <= MAX_PACKED_BYTES;

@@ -3,11 +3,11 @@ import type { HandlerContext } from '../../api/group.ts';
 import type { AnyRecord } from '../../client-env.ts';
 import type { Failure } from '../../consumer/pull-iterator.ts';
 import type { HeldPartition, Work } from '../held-partition.ts';
-import type { Job } from './partition-jobs.ts';
+import type { RunItem } from './partition-items.ts';
 
-/** One attempt at a job: its handler, and after an error `onError`. */
+/** One attempt at an item: its handler, and after an error `onError`. */
 export class HandlerCall implements Work, AsyncScope {
-  readonly job: Job;
+  readonly item: RunItem;
   readonly record: AnyRecord;
   readonly held: HeldPartition;
   readonly offsets: readonly number[];
@@ -26,11 +26,11 @@ export class HandlerCall implements Work, AsyncScope {
   ranMs = 0;
   #controller: AbortController | undefined;
 
-  constructor(job: Job, attempt: number) {
-    this.job = job;
-    this.record = job.record as AnyRecord;
-    this.held = job.partition.held;
-    this.offsets = [job.offset];
+  constructor(item: RunItem, attempt: number) {
+    this.item = item;
+    this.record = item.record as AnyRecord;
+    this.held = item.partition.held;
+    this.offsets = [item.offset];
     this.attempt = attempt;
   }
 

@@ -8,7 +8,7 @@ import { VarveError } from '../../errors.ts';
 import { Slots } from '../../slots.ts';
 import type { ClientLogger } from '../../warnings.ts';
 import { CallContext, type HandlerCall } from './handler-call.ts';
-import type { Job } from './partition-jobs.ts';
+import type { RunItem } from './partition-items.ts';
 import type { RunSettings } from './run-options.ts';
 
 const SLOW_HANDLER_MS = 60_000;
@@ -23,7 +23,7 @@ export interface HandlerPoolDeps {
   readonly logger: ClientLogger;
   readonly group: string;
   readonly closeTimeoutMs: number;
-  readAgain(job: Job): Promise<AnyRecord>;
+  readAgain(item: RunItem): Promise<AnyRecord>;
   onEnded(call: HandlerCall, outcome: Outcome): void;
   /** An error that ends `run`. */
   onFailed(error: unknown): void;
@@ -54,8 +54,8 @@ export class HandlerPool {
     const stopTimer = this.#limitTime(call);
     let outcome: Outcome;
     try {
-      const isUsed = call.attempt > 1 && call.job.source !== undefined;
-      const record = isUsed ? await this.#deps.readAgain(call.job) : call.record;
+      const isUsed = call.attempt > 1 && call.item.source !== undefined;
+      const record = isUsed ? await this.#deps.readAgain(call.item) : call.record;
       await runInScope(call, () => this.#handler(record, new CallContext(call)));
       // A handler may obey its signal by returning.
       if (call.isAborted) throw call.controller.signal.reason;
@@ -103,14 +103,14 @@ export class HandlerPool {
     call: HandlerCall,
     error: unknown,
   ): Promise<Outcome> {
-    const { job, attempt } = call;
+    const { item, attempt } = call;
     try {
-      const record = await this.#deps.readAgain(job);
+      const record = await this.#deps.readAgain(item);
       if (call.isOver || call.isGivenUp) return 'unfinished';
       const choice = await runInScope(call, () => onError(error, record, { attempt }));
       if (choice !== 'retry' && choice !== 'skip')
         throw typeof choice === 'string' ? wrongChoice(choice, error) : error;
-      call.held.cancelBegin(job.offset);
+      call.held.cancelBegin(item.offset);
       // Meanwhile the partition may have gone to another member.
       if (call.isGivenUp) return 'unfinished';
       if (choice === 'skip') return 'finished';
@@ -138,7 +138,7 @@ export class HandlerPool {
     const late = (more = ''): VarveError =>
       new VarveError(
         'REQUEST_TIMED_OUT',
-        `the handler of offset ${call.job.offset} of ${partitionName(call.held)} has not finished within ${timeoutMs} ms (timeoutMs)${more}`,
+        `the handler of offset ${call.item.offset} of ${partitionName(call.held)} has not finished within ${timeoutMs} ms (timeoutMs)${more}`,
       );
     const giveUp = (): void => {
       const more = `, nor ${closeTimeoutMs} ms later (closeTimeoutMs); pass its \`signal\` to what it awaits`;

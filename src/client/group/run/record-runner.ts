@@ -10,9 +10,9 @@ import type { ClientLogger } from '../../warnings.ts';
 import type { GroupDriver, View } from '../group-driver.ts';
 import { HandlerCall } from './handler-call.ts';
 import { HandlerPool, type Outcome, placeOfRecord } from './handler-pool.ts';
-import { JobQueue, type JobQueueDeps } from './job-queue.ts';
-import { JobReader, readAgain } from './job-reader.ts';
-import type { Job } from './partition-jobs.ts';
+import { ItemQueue, type ItemQueueDeps } from './item-queue.ts';
+import { ItemReader, readAgain } from './item-reader.ts';
+import type { RunItem } from './partition-items.ts';
 import { ReadPacer } from './read-pacer.ts';
 import type { RunSettings } from './run-options.ts';
 import { StallWatch } from './stall-watch.ts';
@@ -20,7 +20,7 @@ import { StallWatch } from './stall-watch.ts';
 const TICK_MS = 1_000;
 const RETRY_BACKOFF: Backoff = { firstMs: 100, maxMs: 30_000 };
 
-export interface RecordRunnerDeps extends Partial<Pick<JobQueueDeps, 'mayStart'>> {
+export interface RecordRunnerDeps extends Partial<Pick<ItemQueueDeps, 'mayStart'>> {
   readonly env: ClientEnv;
   readonly driver: GroupDriver;
   readonly decoder: RecordDecoder<unknown, unknown>;
@@ -30,14 +30,14 @@ export interface RecordRunnerDeps extends Partial<Pick<JobQueueDeps, 'mayStart'>
 
 /**
  * `run`: works on many records of a member at a time, in the order that was asked for. Records go
- * from the `JobReader` through the `JobQueue` to the `HandlerPool`.
+ * from the `ItemReader` through the `ItemQueue` to the `HandlerPool`.
  */
 export class RecordRunner implements View {
   readonly kind = 'concurrent';
   readonly #settings: RunSettings;
   readonly #deps: RecordRunnerDeps;
   readonly #driver: GroupDriver;
-  readonly #queue: JobQueue;
+  readonly #queue: ItemQueue;
   readonly #handlers: HandlerPool;
   readonly #pacer: ReadPacer;
   #recalls = 0;
@@ -55,7 +55,7 @@ export class RecordRunner implements View {
     this.#deps = deps;
     this.#driver = driver;
     this.#pacer = new ReadPacer(settings.concurrency, env.timers, () => this.#wake());
-    this.#queue = new JobQueue(settings, {
+    this.#queue = new ItemQueue(settings, {
       maxBytes: fetching.prefetchBytes,
       partitionCount: () => driver.state.held.all.length,
       storesGaps: () => driver.commits.storesGaps,
@@ -69,7 +69,7 @@ export class RecordRunner implements View {
       logger,
       group: session.group,
       closeTimeoutMs,
-      readAgain: (job) => readAgain(job, deps.decoder),
+      readAgain: (item) => readAgain(item, deps.decoder),
       onEnded: (call, outcome) => this.#ended(call, outcome),
       onFailed,
     });
@@ -87,7 +87,7 @@ export class RecordRunner implements View {
       this.review();
     });
     const { buffer } = fetcher;
-    await this.#work(new JobReader(this.#settings, { source, buffer, decoder, queue }));
+    await this.#work(new ItemReader(this.#settings, { source, buffer, decoder, queue }));
     await this.#handlersEnded();
     this.#isEnded = true;
     stopTicks();
@@ -136,13 +136,13 @@ export class RecordRunner implements View {
     this.#driver.fetcher.buffer.wake();
   }
 
-  async #work(reader: JobReader): Promise<void> {
+  async #work(reader: ItemReader): Promise<void> {
     const { buffer } = this.#driver.fetcher;
     while (!this.#isOver) {
       let wait = this.#deps.yielder.pause();
       if (wait === undefined) {
         const hasRead = this.#pacer.read(reader);
-        if (this.#isOver || this.#startJob() || hasRead) continue;
+        if (this.#isOver || this.#startItem() || hasRead) continue;
         this.#pacer.idle();
         wait = buffer.whenWoken();
       }
@@ -151,42 +151,42 @@ export class RecordRunner implements View {
     }
   }
 
-  /** False if no handler is free, or no job ready. */
-  #startJob(): boolean {
-    const job = this.#handlers.hasFreeSlot ? this.#queue.take() : undefined;
-    if (job === undefined) return false;
-    const retries = job.partition.held.retries.get(job.offset);
+  /** False if no handler is free, or no item ready. */
+  #startItem(): boolean {
+    const item = this.#handlers.hasFreeSlot ? this.#queue.take() : undefined;
+    if (item === undefined) return false;
+    const retries = item.partition.held.retries.get(item.offset);
     const leftMs = retries === undefined ? 0 : retries.dueMs - this.#deps.env.clock.monotonicMs();
-    const call = new HandlerCall(job, (retries?.count ?? 0) + 1);
+    const call = new HandlerCall(item, (retries?.count ?? 0) + 1);
     // The record was read again during its backoff.
-    if (leftMs > 0) this.#postpone(job, leftMs);
+    if (leftMs > 0) this.#postpone(item, leftMs);
     else if (this.#driver.state.beginWork(call)) void this.#handlers.run(call);
-    else this.#queue.remove(job);
+    else this.#queue.remove(item);
     return true;
   }
 
-  #postpone(job: Job, ms: number): void {
-    this.#queue.suspend(job);
-    job.retryTimer = this.#deps.env.timers.after(ms, () => {
-      this.#queue.setReady(job);
+  #postpone(item: RunItem, ms: number): void {
+    this.#queue.suspend(item);
+    item.retryTimer = this.#deps.env.timers.after(ms, () => {
+      this.#queue.setReady(item);
       this.#wake();
     });
   }
 
   #ended(call: HandlerCall, outcome: Outcome): void {
-    const { job, held, attempt } = call;
+    const { item, held, attempt } = call;
     const { clock, random } = this.#deps.env;
     this.#pacer.handlerEnded();
-    // Recalled jobs leave first, or this one would be taken for one of them.
+    // Recalled items leave first, or this one would be taken for one of them.
     this.onChange();
     const ms = outcome === 'retry' ? backoffMs(RETRY_BACKOFF, attempt - 1, random) : 0;
     if (outcome === 'retry')
-      held.retries.set(job.offset, { count: attempt, dueMs: clock.monotonicMs() + ms });
-    else if (attempt > 1 && outcome === 'finished') held.retries.delete(job.offset);
-    if (outcome === 'retry' && this.#driver.state.suspendWork(call)) this.#postpone(job, ms);
+      held.retries.set(item.offset, { count: attempt, dueMs: clock.monotonicMs() + ms });
+    else if (attempt > 1 && outcome === 'finished') held.retries.delete(item.offset);
+    if (outcome === 'retry' && this.#driver.state.suspendWork(call)) this.#postpone(item, ms);
     else {
       this.#driver.state.endWork(call, outcome === 'finished');
-      this.#queue.remove(job);
+      this.#queue.remove(item);
       // The member may wait for this work to give up the partition.
       if (outcome !== 'finished' || held.isPaused) this.#driver.update();
     }

@@ -1,7 +1,7 @@
 import type { Fetcher } from '../../consumer/fetcher.ts';
 import type { Failure } from '../../consumer/pull-iterator.ts';
 import type { ClientLogger } from '../../warnings.ts';
-import type { PartitionJobs } from './partition-jobs.ts';
+import type { PartitionItems } from './partition-items.ts';
 
 const TICKS_UNTIL_WARNING = 10;
 const TICKS_COUNTED = 60;
@@ -15,7 +15,7 @@ export class StallWatch {
   readonly #logger: ClientLogger;
   readonly #group: string;
   /** How many records each partition had read at the last tick. */
-  readonly #addedCounts = new WeakMap<PartitionJobs, number>();
+  readonly #addedCounts = new WeakMap<PartitionItems, number>();
   /** For how long each read error has waited. */
   readonly #failedTicks = new WeakMap<Failure, number>();
   #ticks = 0;
@@ -28,15 +28,15 @@ export class StallWatch {
   }
 
   /** Drops the buffers of those that have read nothing since the last tick. They fetch again later. */
-  tick(partitions: Iterable<PartitionJobs>, hasFreeHandler: boolean): void {
+  tick(partitions: Iterable<PartitionItems>, hasFreeHandler: boolean): void {
     const fetcher = this.#fetcher;
     const { isFull } = fetcher;
-    for (const jobs of partitions) {
-      const { held, addedCount } = jobs;
-      const isStalled = held.isBlocked && this.#addedCounts.get(jobs) === addedCount;
+    for (const items of partitions) {
+      const { held, addedCount } = items;
+      const isStalled = held.isBlocked && this.#addedCounts.get(items) === addedCount;
       if (isFull && hasFreeHandler && isStalled) fetcher.stop(held);
-      this.#addedCounts.set(jobs, addedCount);
-      if (jobs.failure !== undefined) this.#watchFailure(jobs.failure);
+      this.#addedCounts.set(items, addedCount);
+      if (items.failure !== undefined) this.#watchFailure(items.failure);
     }
     // Dropping buffers ends a shortage for a moment, so the ticks need not be consecutive.
     if (++this.#ticks % TICKS_COUNTED === 0 && this.#fullTicks < TICKS_UNTIL_WARNING)

@@ -157,7 +157,7 @@ export class KeyIndex {
     });
     if (!signal.aborted) this.#tables = tables;
     this.#memory.chargeAll();
-    const jobs = [
+    const steps = [
       this.#catchUp(tables, tombstoneDrops, signal),
       this.#flush(tables, signal),
       this.#expire(tables, signal),
@@ -166,7 +166,7 @@ export class KeyIndex {
       this.#merge(tables, signal, keyWork.largeMerges, (level) => level > 1),
     ];
     await Promise.all(
-      jobs.map((job) => job.catch((error: unknown) => this.#failed(error, signal))),
+      steps.map((step) => step.catch((error: unknown) => this.#failed(error, signal))),
     );
     await closeAll(tables.files);
   }

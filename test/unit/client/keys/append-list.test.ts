@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { AppendTurn } from '../../../../src/broker/keys/append-turn.ts';
+import { AppendLink } from '../../../../src/broker/keys/append-link.ts';
 import { channelsOf } from '../../../../src/client/client.ts';
 import { KeyTables } from '../../../../src/log/derived/keys/key-tables.ts';
 import { keyMethods } from '../../../../src/rpc/api/key-service.ts';
@@ -196,9 +196,9 @@ test('a broker fails the appends after one that it has not stored, and refuses a
 });
 
 test('an append is not written under another leadership than one before it, also past a duplicate', async () => {
-  const first = new AppendTurn();
-  const duplicate = new AppendTurn(first);
-  const third = new AppendTurn(duplicate);
+  const first = new AppendLink();
+  const duplicate = new AppendLink(first);
+  const third = new AppendLink(duplicate);
   const leader = {};
   first.check(leader);
   first.end(true);

@@ -7,22 +7,22 @@ import { Fifo } from '../../fifo.ts';
 import type { HeldPartition } from '../held-partition.ts';
 import { CommitWindow } from './commit-window.ts';
 
-/** The unfinished jobs of one key. Only the first may run. */
+/** The unfinished items of one key. Only the first may run. */
 interface KeyChain {
   readonly key: string;
-  last: Job | undefined;
+  last: RunItem | undefined;
   length: number;
 }
 
-/** What waiting jobs use of the limits. */
+/** What waiting items use of the limits. */
 export interface Usage {
   count: number;
   bytes: number;
 }
 
 /** A record on its way through `run`. */
-export class Job {
-  readonly partition: PartitionJobs;
+export class RunItem {
+  readonly partition: PartitionItems;
   readonly offset: number;
   /** Counts the partition's records. Offsets would not, after compaction. */
   readonly serial: number;
@@ -32,19 +32,19 @@ export class Job {
   record: AnyRecord | Unreadable | undefined;
   /** Its bytes, from which `onError` and each retry get a record of their own. */
   source: ConsumerRecord | undefined;
-  /** Its bytes lie in `PartitionJobs.viewed`. */
+  /** Its bytes lie in `PartitionItems.viewed`. */
   isView = false;
-  /** It counts in `PartitionJobs.waiting`. */
+  /** It counts in `PartitionItems.waiting`. */
   isCharged = false;
   /** Set from its first backoff on. */
   retryTimer: Timer | undefined;
   chain: KeyChain | undefined;
-  nextOfKey: Job | undefined;
+  nextOfKey: RunItem | undefined;
   /** Its unfinished neighbours in the partition. */
-  older: Job | undefined;
-  newer: Job | undefined;
+  older: RunItem | undefined;
+  newer: RunItem | undefined;
 
-  constructor(partition: PartitionJobs, offset: number, bytes: number) {
+  constructor(partition: PartitionItems, offset: number, bytes: number) {
     this.partition = partition;
     this.offset = offset;
     this.serial = partition.addedCount;
@@ -57,30 +57,30 @@ export class Job {
   }
 }
 
-/** The unfinished jobs of one partition, in the order of their offsets and by key. Pure. */
-export class PartitionJobs {
+/** The unfinished items of one partition, in the order of their offsets and by key. Pure. */
+export class PartitionItems {
   readonly held: HeldPartition;
   readonly window: CommitWindow = new CommitWindow();
   readonly waiting: Usage = { count: 0, bytes: 0 };
-  /** Jobs that are being decoded, and those behind them. They join their keys in order. */
-  decoding: Fifo<Job> = new Fifo();
-  /** Jobs that wait only for a handler. */
-  ready: Fifo<Job> = new Fifo();
-  /** Ready jobs of a pipeline that wait for space for their results. */
-  postponed: Job[] = [];
-  /** The read error that follows the jobs. */
+  /** Items that are being decoded, and those behind them. They join their keys in order. */
+  decoding: Fifo<RunItem> = new Fifo();
+  /** Items that wait only for a handler. */
+  ready: Fifo<RunItem> = new Fifo();
+  /** Ready items of a pipeline that wait for space for their results. */
+  postponed: RunItem[] = [];
+  /** The read error that follows the items. */
   failure: Failure | undefined;
-  /** The one fetched buffer that waiting jobs may keep in memory, and how many do. */
+  /** The one fetched buffer that waiting items may keep in memory, and how many do. */
   viewed: ArrayBufferLike | undefined;
   viewCount = 0;
   runningCount = 0;
-  /** It waits for its turn at a handler. */
+  /** It waits in the line for a handler. */
   isQueued = false;
-  /** The last `HeldPartition.round` whose recalled jobs are removed. */
+  /** The last `HeldPartition.round` whose recalled items are removed. */
   #round: number;
   readonly #chains = new Map<string, KeyChain>();
-  #oldest: Job | undefined;
-  #newest: Job | undefined;
+  #oldest: RunItem | undefined;
+  #newest: RunItem | undefined;
   #size = 0;
   #addedCount = 0;
 
@@ -89,7 +89,7 @@ export class PartitionJobs {
     this.#round = held.round;
   }
 
-  /** Its waiting jobs were taken back, and are yet to be removed. */
+  /** Its waiting items were taken back, and are yet to be removed. */
   get isRecalled(): boolean {
     return this.#round !== this.held.round;
   }
@@ -102,67 +102,67 @@ export class PartitionJobs {
     return this.#addedCount;
   }
 
-  get oldest(): Job | undefined {
+  get oldest(): RunItem | undefined {
     return this.#oldest;
   }
 
   /** The oldest first. */
-  toArray(): Job[] {
-    const jobs: Job[] = [];
-    for (let job = this.#oldest; job !== undefined; job = job.newer) jobs.push(job);
-    return jobs;
+  toArray(): RunItem[] {
+    const items: RunItem[] = [];
+    for (let item = this.#oldest; item !== undefined; item = item.newer) items.push(item);
+    return items;
   }
 
-  add(offset: number, bytes: number): Job {
-    const job = new Job(this, offset, bytes);
-    job.older = this.#newest;
-    if (this.#newest === undefined) this.#oldest = job;
-    else this.#newest.newer = job;
-    this.#newest = job;
+  add(offset: number, bytes: number): RunItem {
+    const item = new RunItem(this, offset, bytes);
+    item.older = this.#newest;
+    if (this.#newest === undefined) this.#oldest = item;
+    else this.#newest.newer = item;
+    this.#newest = item;
     this.#size++;
     this.#addedCount++;
-    return job;
+    return item;
   }
 
-  /** Puts a job behind the others of its key. True if there are none. */
-  joinKey(job: Job, key: string): boolean {
+  /** Puts an item behind the others of its key. True if there are none. */
+  joinKey(item: RunItem, key: string): boolean {
     const chain = this.#chains.get(key);
-    job.chain = chain ?? { key, last: job, length: 1 };
+    item.chain = chain ?? { key, last: item, length: 1 };
     if (chain === undefined) {
-      this.#chains.set(key, job.chain);
+      this.#chains.set(key, item.chain);
       return true;
     }
-    chain.last!.nextOfKey = job;
-    chain.last = job;
+    chain.last!.nextOfKey = item;
+    chain.last = item;
     chain.length++;
     return false;
   }
 
-  /** Removes a job that no other of its key precedes, and returns the next of that key. */
-  remove(job: Job): Job | undefined {
-    const { older, newer, chain, nextOfKey } = job;
+  /** Removes an item that no other of its key precedes, and returns the next of that key. */
+  remove(item: RunItem): RunItem | undefined {
+    const { older, newer, chain, nextOfKey } = item;
     if (older === undefined) this.#oldest = newer;
     else older.newer = newer;
     if (newer === undefined) this.#newest = older;
     else newer.older = older;
-    job.older = job.newer = job.nextOfKey = undefined;
-    job.state = 'over';
+    item.older = item.newer = item.nextOfKey = undefined;
+    item.state = 'over';
     this.#size--;
     if (chain !== undefined && --chain.length === 0) {
       this.#chains.delete(chain.key);
-      // The map's old tables keep the chain for long (see `Slots`), but need not keep the job.
+      // The map's old tables keep the chain for long (see `Slots`), but need not keep the item.
       chain.last = undefined;
     }
     return nextOfKey;
   }
 
-  /** Removes and returns the jobs that do not run. Those that run keep their keys. */
-  removeWaiting(): Job[] {
+  /** Removes and returns the items that do not run. Those that run keep their keys. */
+  removeWaiting(): RunItem[] {
     const { waiting = [], running = [] } = Object.groupBy(this.toArray(), ({ state }) => state);
-    for (const job of waiting) this.remove(job);
-    for (const job of running) {
-      job.nextOfKey = undefined;
-      if (job.chain !== undefined) job.chain.last = job;
+    for (const item of waiting) this.remove(item);
+    for (const item of running) {
+      item.nextOfKey = undefined;
+      if (item.chain !== undefined) item.chain.last = item;
     }
     this.decoding = new Fifo();
     this.ready = new Fifo();

@@ -5,30 +5,30 @@ import type { FetchBuffer } from '../../consumer/fetch-buffer.ts';
 import { type RecordDecoder, Unreadable } from '../../consumer/record-decoder.ts';
 import { withOrigin } from '../../record-origin.ts';
 import type { HeldPartition } from '../held-partition.ts';
-import type { JobQueue } from './job-queue.ts';
-import type { Job, PartitionJobs } from './partition-jobs.ts';
+import type { ItemQueue } from './item-queue.ts';
+import type { PartitionItems, RunItem } from './partition-items.ts';
 import type { RunSettings } from './run-options.ts';
 
-export interface JobReaderDeps {
+export interface ItemReaderDeps {
   readonly source: BatchSource;
   readonly buffer: FetchBuffer;
   readonly decoder: RecordDecoder<unknown, unknown>;
-  readonly queue: JobQueue;
+  readonly queue: ItemQueue;
 }
 
 const NO_BUFFER = new ArrayBuffer(0);
 
 /**
- * Turns fetched records into jobs. Asynchronous deserializers run side by side, but a partition's
- * jobs are admitted in order. So keys keep their order, and no record passes an unreadable one.
+ * Turns fetched records into items. Asynchronous deserializers run side by side, but a partition's
+ * items are admitted in order. So keys keep their order, and no record passes an unreadable one.
  */
-export class JobReader {
+export class ItemReader {
   readonly #settings: RunSettings;
-  readonly #deps: JobReaderDeps;
+  readonly #deps: ItemReaderDeps;
   readonly #records: RecordPuller<Uint8Array, Uint8Array>;
-  #last: PartitionJobs | undefined;
+  #last: PartitionItems | undefined;
 
-  constructor(settings: RunSettings, deps: JobReaderDeps) {
+  constructor(settings: RunSettings, deps: ItemReaderDeps) {
     this.#settings = settings;
     this.#deps = deps;
     this.#records = new RecordPuller(deps.source, deps.decoder.forBytes());
@@ -37,7 +37,7 @@ export class JobReader {
   /** Reads one record. False if no partition both wants and has one. */
   read(): boolean {
     if (this.#deps.queue.isFull) return false;
-    if (this.#last?.held.isBlocked) this.#records.endTurn();
+    if (this.#last?.held.isBlocked) this.#records.endVisit();
     let record: ConsumerRecord | undefined;
     try {
       // Only a deserializer makes a puller asynchronous.
@@ -45,15 +45,15 @@ export class JobReader {
       if (record === undefined) return false;
     } catch (error) {
       this.#records.dropBatch();
-      this.#currentJobs().failure = { error };
+      this.#currentItems().failure = { error };
     }
-    const jobs = this.#currentJobs();
-    if (record !== undefined) this.#add(jobs, record);
-    this.#deps.queue.update(jobs);
+    const items = this.#currentItems();
+    if (record !== undefined) this.#add(items, record);
+    this.#deps.queue.update(items);
     return true;
   }
 
-  #currentJobs(): PartitionJobs {
+  #currentItems(): PartitionItems {
     const { buffer, queue } = this.#deps;
     const held = buffer.currentReader as HeldPartition;
     if (this.#last?.held !== held) this.#last = queue.of(held);
@@ -62,58 +62,65 @@ export class JobReader {
     return this.#last;
   }
 
-  #add(jobs: PartitionJobs, record: ConsumerRecord): void {
+  #add(items: PartitionItems, record: ConsumerRecord): void {
     const { queue, decoder } = this.#deps;
-    const job = queue.add(jobs, record.offset, sizeOf(record), bufferOf(record));
-    const bytes = job.isView ? record : copyOf(record);
-    if (this.#settings.onError !== undefined) job.source = withOwnFields(bytes);
-    const decoded = decoder.decodeRecord(bytes, job);
-    if (decoded instanceof Promise || decoded instanceof Unreadable || jobs.decoding.size > 0)
-      void this.#admitLater(job, decoded);
+    const item = queue.add(items, record.offset, sizeOf(record), bufferOf(record));
+    const bytes = item.isView ? record : copyOf(record);
+    if (this.#settings.onError !== undefined) item.source = withOwnFields(bytes);
+    const decoded = decoder.decodeRecord(bytes, item);
+    if (decoded instanceof Promise || decoded instanceof Unreadable || items.decoding.size > 0)
+      void this.#admitLater(item, decoded);
     else {
-      job.record = decoded;
-      queue.admit(job, this.#keyOf(decoded));
+      item.record = decoded;
+      queue.admit(item, this.#keyOf(decoded));
     }
   }
 
-  async #admitLater(job: Job, decoded: Job['record'] | Promise<Job['record']>): Promise<void> {
-    this.#deps.queue.beginDecode(job);
+  async #admitLater(
+    item: RunItem,
+    decoded: RunItem['record'] | Promise<RunItem['record']>,
+  ): Promise<void> {
+    this.#deps.queue.beginDecode(item);
     // It rejects only if the member's signal aborts, which ends `run`.
-    job.record = await Promise.resolve(decoded).catch(() => undefined);
+    item.record = await Promise.resolve(decoded).catch(() => undefined);
     this.#deps.queue.endDecode();
-    if (job.isWanted) this.#admitDecoded(job.partition);
+    if (item.isWanted) this.#admitDecoded(item.partition);
     this.#deps.buffer.wake();
   }
 
-  #admitDecoded(jobs: PartitionJobs): void {
+  #admitDecoded(items: PartitionItems): void {
     const { queue } = this.#deps;
-    for (let job = jobs.decoding.peek(); job?.record !== undefined; job = jobs.decoding.peek()) {
-      const { record } = job;
-      if (record instanceof Unreadable) void this.#leaveOut(job, record);
-      else queue.admit(jobs.decoding.shift()!, this.#keyOf(record));
+    for (
+      let item = items.decoding.peek();
+      item?.record !== undefined;
+      item = items.decoding.peek()
+    ) {
+      const { record } = item;
+      if (record instanceof Unreadable) void this.#leaveOut(item, record);
+      else queue.admit(items.decoding.shift()!, this.#keyOf(record));
     }
-    queue.update(jobs);
+    queue.update(items);
   }
 
   /** Does what `onUnreadable` says. The partition's later records wait for that. */
-  async #leaveOut(job: Job, { record, error }: Unreadable): Promise<void> {
+  async #leaveOut(item: RunItem, { record, error }: Unreadable): Promise<void> {
     const { queue, decoder, buffer } = this.#deps;
     const { onUnreadable } = decoder;
-    const jobs = job.partition;
-    job.record = undefined;
+    const items = item.partition;
+    item.record = undefined;
     try {
       if (onUnreadable === 'fail') throw error;
       await (onUnreadable === 'skip' ? undefined : onUnreadable(record, error));
       // Meanwhile the member may have taken the record back.
-      if (!job.isWanted) return;
-      jobs.held.leaveOut(job.offset);
-      queue.remove(jobs.decoding.shift()!);
-      this.#admitDecoded(jobs);
+      if (!item.isWanted) return;
+      items.held.leaveOut(item.offset);
+      queue.remove(items.decoding.shift()!);
+      this.#admitDecoded(items);
     } catch (thrown) {
-      if (!job.isWanted) return;
+      if (!item.isWanted) return;
       // These records stay unfinished, and come again in the next loop.
-      jobs.failure = { error: thrown };
-      while (jobs.decoding.size > 0) queue.remove(jobs.decoding.shift()!);
+      items.failure = { error: thrown };
+      while (items.decoding.size > 0) queue.remove(items.decoding.shift()!);
     }
     buffer.wake();
   }
@@ -170,15 +177,18 @@ const withOwnFields = (record: ConsumerRecord): ConsumerRecord => ({
   ),
 });
 
-/** The record of a job as it is stored, whatever a handler has done to it. Rejects if it is unreadable now. */
-export async function readAgain(job: Job, decoder: JobReaderDeps['decoder']): Promise<AnyRecord> {
-  const decoded = await decoder.decodeRecord(withOwnFields(job.source!), job);
+/** The record of an item as it is stored, whatever a handler has done to it. Rejects if it is unreadable now. */
+export async function readAgain(
+  item: RunItem,
+  decoder: ItemReaderDeps['decoder'],
+): Promise<AnyRecord> {
+  const decoded = await decoder.decodeRecord(withOwnFields(item.source!), item);
   if (decoded instanceof Unreadable) throw decoded.error;
-  jobsOfRecords.set(decoded, job);
+  itemsOfRecords.set(decoded, item);
   return decoded;
 }
 
-const jobsOfRecords = new WeakMap<AnyRecord, Job>();
+const itemsOfRecords = new WeakMap<AnyRecord, RunItem>();
 
-/** The job of a record that `readAgain` has returned. */
-export const jobOf = (record: AnyRecord): Job => jobsOfRecords.get(record)!;
+/** The item of a record that `readAgain` has returned. */
+export const itemOf = (record: AnyRecord): RunItem => itemsOfRecords.get(record)!;

@@ -5,15 +5,15 @@ import type { KeyAppend } from '../../rpc/generated/varve/v1/key.ts';
  * The place of an append among those that `after` links. An append begins once the one before it is
  * in the log, without waiting for its commit. So they share one.
  */
-export class AppendTurn {
-  readonly #previous: AppendTurn | ApiError | undefined;
+export class AppendLink {
+  readonly #previous: AppendLink | ApiError | undefined;
   /** Whether the append is in the log. Only the first result counts. */
   readonly #isStored = Promise.withResolvers<boolean>();
   /** The leadership under which this or an earlier append was written. */
   #leader: object | null = null;
 
   /** @param previous an error if the append's `after` is invalid */
-  constructor(previous?: AppendTurn | ApiError) {
+  constructor(previous?: AppendLink | ApiError) {
     this.#previous = previous;
   }
 
@@ -44,10 +44,10 @@ export class AppendTurn {
 const notAttempted = (): ApiError =>
   new ApiError(Errors.OPERATION_NOT_ATTEMPTED, 'not tried, as the append before it has failed');
 
-/** The turns of those appends of a request that have `after`, or that another one names. */
-export function turnsOf(appends: readonly KeyAppend[]): Map<KeyAppend, AppendTurn> {
-  const turns = new Map<KeyAppend, AppendTurn>();
-  if (appends.every(({ after }) => after === undefined)) return turns;
+/** The links of those appends of a request that have `after`, or that another one names. */
+export function linksOf(appends: readonly KeyAppend[]): Map<KeyAppend, AppendLink> {
+  const links = new Map<KeyAppend, AppendLink>();
+  if (appends.every(({ after }) => after === undefined)) return links;
   const earlier = new Map<number | undefined, KeyAppend>();
   for (const append of appends) {
     const { after, topic, partition } = append;
@@ -55,12 +55,12 @@ export function turnsOf(appends: readonly KeyAppend[]): Map<KeyAppend, AppendTur
     earlier.set(append.correlationId, append);
     if (after === undefined) continue;
     if (previous?.topic === topic && previous.partition === partition) {
-      if (!turns.has(previous)) turns.set(previous, new AppendTurn());
-      turns.set(append, new AppendTurn(turns.get(previous)));
+      if (!links.has(previous)) links.set(previous, new AppendLink());
+      links.set(append, new AppendLink(links.get(previous)));
     } else {
       const detail = `\`after\` is ${after}; give the correlation_id of an earlier append in this request, for the same partition`;
-      turns.set(append, new AppendTurn(new ApiError(Errors.INVALID_REQUEST, detail)));
+      links.set(append, new AppendLink(new ApiError(Errors.INVALID_REQUEST, detail)));
     }
   }
-  return turns;
+  return links;
 }

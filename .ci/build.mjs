@@ -47,8 +47,18 @@ const bundle = (input, output, options) =>
     configFile: false,
     logLevel: 'warn',
     // As a dependency valibot would keep its optional peer, TypeScript, in an install without dev
-    // tools.
-    ssr: { noExternal: ['valibot', /^@platformatic\//] },
+    // tools. The small libraries are ES modules, which Jest cannot `require`, and each file of
+    // theirs would add to the time of a start.
+    ssr: {
+      noExternal: [
+        'valibot',
+        /^@platformatic\//,
+        '@exodus/bytes',
+        'leven',
+        'quick-lru',
+        'tinyqueue',
+      ],
+    },
     build: {
       ssr: true,
       outDir: out,

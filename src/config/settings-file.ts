@@ -1,3 +1,4 @@
+import { garbledLine, SAVE_AS_UTF8 } from './file-text.ts';
 import type { GivenSetting } from './parse-settings.ts';
 import { SettingError } from './setting.ts';
 import type { Mistake, Value } from './yaml-value.ts';
@@ -13,7 +14,7 @@ export async function readSettingsFile(
   text: string,
 ): Promise<Map<string, GivenSetting>> {
   const invalid = (at: Mistake): Error => new SettingError('file', at.problem, originOf(at));
-  const root = await parse(path, text, invalid, true);
+  const root = await parse('file', path, text, invalid, true);
   if (root.content !== null && !(root.content instanceof Map))
     throw new SettingError('file', 'has no settings, give key: value lines', originOf(root));
   const given = new Map<string, GivenSetting>();
@@ -35,15 +36,18 @@ export async function readSettingsFile(
  */
 export async function readYaml(key: string, path: string, text: string): Promise<unknown> {
   const problem = 'is not valid YAML; put texts with special characters in quotes';
-  return plainOf(await parse(path, text, ({ at }) => new SettingError(key, problem, at)));
+  return plainOf(await parse(key, path, text, ({ at }) => new SettingError(key, problem, at)));
 }
 
 async function parse(
+  key: string,
   path: string,
   text: string,
   invalid: (mistake: Mistake) => Error,
   joinsMaps = false,
 ): Promise<Value> {
+  const garbled = garbledLine(path, text);
+  if (garbled !== undefined) throw new SettingError(key, SAVE_AS_UTF8, garbled);
   // Loaded only when there is a file, as it takes longer than the start of a broker.
   const { Mistake, parseYaml } = await import('./yaml-value.ts');
   try {

@@ -11,6 +11,7 @@ import {
 } from 'yaml';
 import { printable } from '../model/printable.ts';
 import { noUnits, parseQuantity, type Units } from '../model/units.ts';
+import { fileText, garbledLine, SAVE_AS_UTF8 } from './file-text.ts';
 import { hintFor } from './parse-settings.ts';
 
 // The library takes long to load, so only code that is itself loaded on demand imports this file.
@@ -143,12 +144,10 @@ const withLineFeeds = (text: string): string => text.replace(/\r\n?/g, '\n');
 function decode(path: string, bytes: Uint8Array): string {
   if (bytes.length > MAX_FILE_BYTES)
     throw mistake(path, 'the file is larger than 4 MiB; split it by prefix');
-  // Windows PowerShell redirects the output of a command as UTF-16.
-  const encoding = bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8';
-  const text = withLineFeeds(new TextDecoder(encoding).decode(bytes));
-  const wrong = text.search(/[\0\ufffd]/);
-  if (wrong < 0) return text;
-  throw mistake(`${path}:${text.slice(0, wrong).split('\n').length}`, 'save the file as UTF-8');
+  const text = fileText(bytes);
+  const garbled = garbledLine(path, text);
+  if (garbled !== undefined) throw mistake(garbled, SAVE_AS_UTF8);
+  return text;
 }
 
 const TOO_DEEP = `the file is nested more than ${MAX_DEPTH} levels deep`;
@@ -190,7 +189,7 @@ export function parseYaml(path: string, source: Uint8Array | string, joinsMaps =
   const lineCounter = new LineCounter();
   // The library's search for repeated keys, and for the anchor of an alias, takes quadratic time.
   const options = { lineCounter, prettyErrors: false, schema: 'failsafe', uniqueKeys: false };
-  const text = typeof source === 'string' ? withLineFeeds(source) : decode(path, source);
+  const text = withLineFeeds(typeof source === 'string' ? source : decode(path, source));
   if (hasTooManyValues(text)) throw mistake(path, TOO_MANY);
   let document: Document.Parsed;
   try {

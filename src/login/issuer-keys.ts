@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import type { CryptoKey, JWSHeaderParameters } from 'jose';
+import { fileText } from '../config/file-text.ts';
 import type { Clock, FileSystem, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { Logger } from '../telemetry/logger.ts';
@@ -89,7 +90,7 @@ export class IssuerKeys {
       const bytes = await (url.protocol === 'file:'
         ? files.readFile(fileURLToPath(url))
         : this.#download(onSlow));
-      this.#keys = createLocalJWKSet(JSON.parse(new TextDecoder().decode(bytes)));
+      this.#keys = createLocalJWKSet(JSON.parse(fileText(bytes)));
       this.#fetchedMs = clock.monotonicMs();
       return true;
     } catch (err) {
@@ -109,7 +110,7 @@ export class IssuerKeys {
     const { files, timers } = this.#deps;
     // The files are read each time, as Kubernetes renews them.
     const read = async (path: string) =>
-      path === '' ? undefined : new TextDecoder().decode(await files.readFile(path)).trim();
+      path === '' ? undefined : fileText(await files.readFile(path)).trim();
     const [{ nodeHttp }, ca, token] = await Promise.all([
       import('../env/http-request.ts'),
       read(this.#config.caFile),

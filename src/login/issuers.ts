@@ -1,5 +1,6 @@
 import { dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { fileText } from '../config/file-text.ts';
 import { checkUnknown, type GivenSetting, parseSettings } from '../config/parse-settings.ts';
 import { SettingError } from '../config/setting.ts';
 import { readSettingsFile } from '../config/settings-file.ts';
@@ -119,7 +120,6 @@ function issuerOf(name: string, entries: [string, GivenSetting][], folder: strin
 }
 
 const read = (files: Files, path: string, key: string, origin?: string): Promise<string> =>
-  files.readFile(path).then(
-    (bytes) => new TextDecoder().decode(bytes),
-    (error: Error) => Promise.reject(new SettingError(key, error.message, origin)),
-  );
+  files
+    .readFile(path)
+    .then(fileText, (error: Error) => Promise.reject(new SettingError(key, error.message, origin)));

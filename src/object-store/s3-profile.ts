@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import { fileText } from '../config/file-text.ts';
 import { StoreError } from './store.ts';
 
 /** The value of a profile's setting. A nested one has a key such as `s3/addressing_style`. */
@@ -24,14 +25,14 @@ export async function readProfile(
 
 /** The values of an INI file by `SECTION/KEY`, and nested ones by `SECTION/PARENT/KEY`. */
 async function readSettings(path: string): Promise<Map<string, string>> {
-  const text = await readFile(path, 'utf8').catch((cause: Error & { code?: string }) => {
+  const bytes = await readFile(path).catch((cause: Error & { code?: string }) => {
     // Amazon's tools also do without a file that a service's sandbox hides.
-    if (['ENOENT', 'ENOTDIR', 'EACCES'].includes(cause.code ?? '')) return '';
+    if (['ENOENT', 'ENOTDIR', 'EACCES'].includes(cause.code ?? '')) return new Uint8Array(0);
     throw new StoreError(`cannot read ${path} for AWS_PROFILE: ${cause.message}`, { cause });
   });
   const values = new Map<string, string>();
   let parents: { readonly name: string; readonly indent: number }[] = [];
-  for (const line of text.split(/\r?\n/)) {
+  for (const line of fileText(bytes).split(/\r?\n/)) {
     const content = line.replace(/(^|\s)[#;].*/, '').trim();
     const section = /^\[(.*)\]$/.exec(content)?.[1];
     if (section !== undefined) parents = [{ name: section.replace(/["']/g, ''), indent: -1 }];

@@ -92,8 +92,8 @@ async function readTlsFiles(
     ),
   );
   return async () => ({
-    ...(ca && { ca: await ca() }),
-    ...(cert && { cert: await cert() }),
-    ...(key && { key: await key() }),
+    ...(ca && { ca: Buffer.from(await ca()) }),
+    ...(cert && { cert: Buffer.from(await cert()) }),
+    ...(key && { key: Buffer.from(await key()) }),
   });
 }

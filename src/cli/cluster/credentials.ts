@@ -27,7 +27,7 @@ export async function readCredentials(
   }
   const content = await openCredentialFile(path, env.files);
   const read = async () => {
-    const text = new TextDecoder().decode(await content());
+    const text = await content();
     const given = await readYaml('the file of credentials', path, text).catch((error: unknown) => {
       throw error instanceof SettingError ? new CommandError(ExitCode.usage, error.message) : error;
     });

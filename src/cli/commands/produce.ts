@@ -9,11 +9,11 @@ import { duration, durationOrZero, separator, wholeNumber } from '../arguments/o
 import { withClient } from '../cluster/connection.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode, exitCodeOf } from '../exit-code.ts';
-import { withoutMark } from '../input/byte-order-mark.ts';
 import { openInput, readChunks } from '../input/input.ts';
 import { parseJsonRecord } from '../input/json-record.ts';
 import { LineError, splitKey } from '../input/keyed-line.ts';
 import { isBlank, LineReader } from '../input/line-reader.ts';
+import { utf8Input } from '../input/utf8-input.ts';
 import { AcknowledgementReport } from '../output/acknowledgement-report.ts';
 import { formatBytes, formatCount, formatRate, Progress } from '../output/progress.ts';
 
@@ -172,7 +172,7 @@ class ProduceRun {
 
   async #sendLines(input: Readable): Promise<void> {
     const chunks = readChunks(input, this.#stop.signal);
-    for await (const chunk of this.#options.raw ? chunks : withoutMark(chunks)) {
+    for await (const chunk of this.#options.raw ? chunks : utf8Input(chunks)) {
       for (const line of this.#reader.lines(chunk)) {
         if (this.#isFull()) await this.#untilNotFull();
         if (this.#stop.signal.aborted) return;

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
+import { fileText } from '../../config/file-text.ts';
 import { type GivenSetting, parseSettings } from '../../config/parse-settings.ts';
 import { SettingError } from '../../config/setting.ts';
 import { type CollectedSettings, collectSettings } from '../../config/sources.ts';
@@ -138,21 +139,9 @@ async function readConfigFile(path: string, files: FileSystem): Promise<string> 
     if (bytes > MAX_CONFIG_BYTES) {
       throw new Error(`${path} has ${bytes} bytes, settings have ${MAX_CONFIG_BYTES} at most`);
     }
-    return decode(path, await files.readFile(path));
+    return fileText(await files.readFile(path));
   } catch (error) {
     throw new CommandError(ExitCode.badConfig, (error as Error).message, { cause: error });
-  }
-}
-
-/** Editors and shells on Windows write UTF-16 with a byte order mark. */
-function decode(path: string, bytes: Uint8Array): string {
-  const [first, second] = bytes;
-  const isLittle = first === 0xff && second === 0xfe;
-  const encoding = isLittle ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
-  try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
-  } catch (error) {
-    throw new Error(`${path} is neither UTF-8 nor UTF-16; save it as UTF-8`, { cause: error });
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { passwordIn } from '../../codec/password-text.ts';
+import { fileText } from '../../config/file-text.ts';
 import { principalOf } from '../../model/acl.ts';
 import { printable } from '../../model/printable.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
@@ -106,8 +107,8 @@ async function readPassword({ input, signal }: CommandContext): Promise<string> 
     if (bytes.length > MAX_INPUT_BYTES) break;
   }
   signal.throwIfAborted();
-  const password = passwordIn(new TextDecoder().decode(bytes));
-  if (/^[^\r\n\ufffd]+$/.test(password) && bytes.length <= MAX_INPUT_BYTES) return password;
+  const password = passwordIn(fileText(bytes));
+  if (/^[^\r\n\0\ufffd]+$/.test(password) && bytes.length <= MAX_INPUT_BYTES) return password;
   throw usage('standard input must have one line of UTF-8: the password');
 }
 

@@ -1,5 +1,5 @@
-import type { Buffer } from 'node:buffer';
 import { BackupError } from '../../backup/errors.ts';
+import { fileText } from '../../config/file-text.ts';
 
 export interface Property {
   readonly value: string;
@@ -16,13 +16,10 @@ const ESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f
  * Reads the format of `java.util.Properties`, in ISO 8859-1 as Kafka's tools do unless a BOM says
  * otherwise. A file for librdkafka is UTF-8, and a backslash in it is only a backslash.
  */
-export function parseProperties(bytes: Buffer): Map<string, Property> {
-  const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
-  const unicode = bytes.toString(isUtf16 ? 'utf16le' : 'utf8');
-  const hasBom = unicode.startsWith('\ufeff');
-  const text = hasBom ? unicode.slice(1) : unicode;
+export function parseProperties(bytes: Uint8Array): Map<string, Property> {
+  const text = fileText(bytes);
   const isJava = JAVA_ONLY.test(text) || !LIBRDKAFKA_ONLY.test(text);
-  const lines = (isJava && !hasBom ? bytes.toString('latin1') : text)
+  const lines = (isJava ? javaText(bytes) : text)
     .split(/\r\n|\r|\n/)
     .map((line) => line.replace(/^[ \t\f]+/, ''));
   const properties = new Map<string, Property>();
@@ -37,6 +34,15 @@ export function parseProperties(bytes: Buffer): Map<string, Property> {
   }
   return properties;
 }
+
+/**
+ * The Encoding Standard has no ISO 8859-1: that name means Windows-1252. Its `x-user-defined` gives
+ * each byte above 0x7f as U+F700 plus the byte.
+ */
+const javaText = (bytes: Uint8Array): string =>
+  fileText(bytes, 'x-user-defined').replace(/[\uf780-\uf7ff]/g, (character) =>
+    String.fromCharCode(character.charCodeAt(0) - 0xf700),
+  );
 
 function isContinued(line: string): boolean {
   let backslashes = 0;

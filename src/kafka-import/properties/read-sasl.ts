@@ -1,6 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { BackupError } from '../../backup/errors.ts';
 import { isScram, type ScramMechanism } from '../../codec/scram.ts';
+import { fileText } from '../../config/file-text.ts';
 import { type PropertiesDeps, readSmall } from './files.ts';
 import { type Jaas, parseJaas } from './parse-jaas.ts';
 import type { Setting, Settings } from './settings.ts';
@@ -108,7 +109,7 @@ function tokenReader(settings: Settings, deps: PropertiesDeps): () => Promise<st
   }
   const name = `the file of ${url!.name}`;
   return async () => {
-    const token = (await readSmall(path, name, deps)).toString().trim();
+    const token = fileText(await readSmall(path, name, deps)).trim();
     if (/^[\w.~+/-]+=*$/.test(token)) return token;
     throw new BackupError(`${name} holds no token; put only the access token into it, not JSON`);
   };

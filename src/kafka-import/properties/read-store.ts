@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { BackupError } from '../../backup/errors.ts';
+import { fileText } from '../../config/file-text.ts';
 import { type PropertiesDeps, readSmall } from './files.ts';
 import type { Setting } from './settings.ts';
 
@@ -32,7 +33,7 @@ export async function readStore(
       `${name} is a ${format} store, which Varve cannot read; point it to the result of: keytool -importkeystore -srckeystore ${from} -destkeystore ${to} -deststoretype PKCS12`,
     );
   }
-  const blocks = pemBlocks(bytes.toString('latin1'));
+  const blocks = pemBlocks(fileText(bytes));
   // PKCS#12 starts with the tag of a sequence.
   if (blocks.length > 0 || bytes[0] !== 0x30) return blocks;
   // Node's `pfx` reads neither a store without a key nor the RC2 of older versions of keytool.

@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http';
+import { fileText } from '../../config/file-text.ts';
 import { SettingError } from '../../config/setting.ts';
 import {
   type ConsoleConfig,
@@ -117,7 +118,7 @@ export class ConsoleHandler {
     const bytes = await this.#deps.env.files.readFile(file).catch((error: Error) => {
       throw new SettingError(key, error.message);
     });
-    const secret = new TextDecoder().decode(bytes).trim();
+    const secret = fileText(bytes).trim();
     if (secret === '') throw new SettingError(key, `${file} is empty`);
     return secret;
   }

@@ -3,6 +3,7 @@ import { dirname, resolve } from 'node:path';
 import { accessSettings } from '../../access/access-config.ts';
 import { passwordIn } from '../../codec/password-text.ts';
 import { MIN_ITERATIONS } from '../../codec/scram.ts';
+import { fileText, garbledLine, SAVE_AS_UTF8 } from '../../config/file-text.ts';
 import { SettingError } from '../../config/setting.ts';
 import { readYaml } from '../../config/settings-file.ts';
 import { checkAcl } from '../../controller/access/acls.ts';
@@ -40,8 +41,12 @@ const MAX_USERS = 1_000;
  * @throws SettingError, which never holds a password
  */
 export async function readAccessFile(path: string, files: FileSystem): Promise<CheckedAccess> {
-  const read = async (file: string): Promise<string> =>
-    new TextDecoder().decode(await files.readFile(file));
+  const read = async (file: string): Promise<string> => {
+    const text = fileText(await files.readFile(file));
+    const garbled = garbledLine(file, text);
+    if (garbled === undefined) return text;
+    throw new SettingError(accessSettings.file.key, SAVE_AS_UTF8, garbled);
+  };
   try {
     const given = withTypes(await readYaml(accessSettings.file.key, path, await read(path)));
     const users: Record<string, unknown> = isMap(given?.users) ? given.users : {};

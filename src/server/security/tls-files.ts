@@ -1,4 +1,5 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { fileText } from '../../config/file-text.ts';
 import { SettingError } from '../../config/setting.ts';
 import type { FileSystem } from '../../env/ports.ts';
 import { checkRenewal } from '../../rpc/check-renewal.ts';
@@ -117,10 +118,12 @@ async function readContent(
   { prefix, certFile, keyFile, clientCaFile }: TlsSettings,
   files: FileSystem,
 ): Promise<Content> {
+  const readPem = async (path: string): Promise<Uint8Array> =>
+    new TextEncoder().encode(fileText(await files.readFile(path)));
   const [cert, key, ca] = await Promise.all([
-    files.readFile(certFile),
-    files.readFile(keyFile),
-    clientCaFile === '' ? undefined : files.readFile(clientCaFile),
+    readPem(certFile),
+    readPem(keyFile),
+    clientCaFile === '' ? undefined : readPem(clientCaFile),
   ]);
   const certificate = certificateOf(cert, `${prefix}.cert.file`, certFile);
   if (!certificate.checkPrivateKey(privateKeyOf(key, `${prefix}.key.file`, keyFile))) {

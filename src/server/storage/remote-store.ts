@@ -1,4 +1,5 @@
 import process from 'node:process';
+import { fileText } from '../../config/file-text.ts';
 import { SettingError } from '../../config/setting.ts';
 import { type Env, FileError } from '../../env/ports.ts';
 import { systemFiles } from '../../env/system-files.ts';
@@ -20,9 +21,7 @@ export async function openBucket(
   try {
     // A node in a test has its data in memory, but the key and the folder are real.
     const key =
-      file === ''
-        ? undefined
-        : { file, text: Buffer.from(await systemFiles().readFile(file)).toString() };
+      file === '' ? undefined : { file, text: fileText(await systemFiles().readFile(file)) };
     const warn = (text: string): void => logger.warn({}, text);
     return await openRemoteStore({ location, key }, { ...env, variables: process.env, warn });
   } catch (error) {

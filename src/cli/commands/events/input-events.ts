@@ -2,9 +2,9 @@ import { isUtf8 } from 'node:buffer';
 import { wholeInput } from '../../cluster/keyed-topics.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { withoutMark } from '../../input/byte-order-mark.ts';
 import { readChunks } from '../../input/input.ts';
 import { LineReader } from '../../input/line-reader.ts';
+import { utf8Input } from '../../input/utf8-input.ts';
 
 /** Other line ends and encodings leave these in a line, and so do files that were joined. */
 const STRAY = /^\ufeff|[^\t\P{Cc}]/u;
@@ -15,7 +15,7 @@ export async function inputEvents({
   errors,
   signal,
 }: CommandContext): Promise<Uint8Array[]> {
-  const bytes = await wholeInput(withoutMark(readChunks(input, signal)), signal);
+  const bytes = await wholeInput(utf8Input(readChunks(input, signal)), signal);
   const reader = new LineReader({
     maxLineBytes: bytes.length,
     keepsReturns: false,

@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander';
 import { outcomesOf } from '../../../client/admin/failed-items.ts';
 import { VarveError } from '../../../client/errors.ts';
 import type { Admin, OffsetReset } from '../../../client/main.ts';
+import { fileText, garbledLine, SAVE_AS_UTF8 } from '../../../config/file-text.ts';
 import type { TopicPartition } from '../../../model/ids.ts';
 import { printable } from '../../../model/printable.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
@@ -143,9 +144,11 @@ async function asStored(
 
 /** The offsets in what `varve group describe --json` has printed. */
 async function readOffsets(path: string, { env }: CommandContext): Promise<Stored[]> {
-  const bytes = await env.files.readFile(path);
+  const text = fileText(await env.files.readFile(path));
+  const garbled = garbledLine(path, text);
+  if (garbled !== undefined) throw new CommandError(ExitCode.usage, `${garbled}: ${SAVE_AS_UTF8}`);
   try {
-    const printed = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+    const printed = JSON.parse(text);
     if (!Array.isArray(printed?.partitions)) throw new Error('it has no partitions');
     return (printed.partitions as Printed[]).map((each) => {
       const { topic, topicId, partition, offset, metadata = '' } = each;

@@ -17,6 +17,7 @@ import {
   summaryOf,
   verifyBackups,
 } from '../../../backup/upkeep.ts';
+import { fileText } from '../../../config/file-text.ts';
 import { delay } from '../../../env/abortable.ts';
 import { FileError } from '../../../env/ports.ts';
 import { nameList } from '../../../model/name-list.ts';
@@ -275,7 +276,7 @@ async function open(
   if (store === undefined)
     throw new CommandError(ExitCode.usage, `${place} must be a folder or s3://BUCKET/PREFIX`);
   if (keyFile !== undefined) {
-    const text = new TextDecoder().decode(await env.files.readFile(keyFile));
+    const text = fileText(await env.files.readFile(keyFile));
     const { EncryptedStore } = await import('../../../backup/encrypted-store.ts');
     store = await EncryptedStore.open(
       store,

@@ -20,11 +20,11 @@ import { type ConnectionOptions, withClient } from '../../cluster/connection.ts'
 import type { AdminOptions } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode, exitCodeOf } from '../../exit-code.ts';
-import { withoutMark } from '../../input/byte-order-mark.ts';
 import { EventLines, linesOf, MarkedLines, versionIn } from '../../input/event-lines.ts';
 import { openInput, readChunks } from '../../input/input.ts';
 import { LineError } from '../../input/keyed-line.ts';
 import { isBlank, LineReader } from '../../input/line-reader.ts';
+import { utf8Input } from '../../input/utf8-input.ts';
 import { formatCount, formatRate, Progress } from '../../output/progress.ts';
 import { confirm } from '../../warnings/confirm.ts';
 import { warnOfImpact } from '../../warnings/warn-of-impact.ts';
@@ -252,7 +252,7 @@ export async function importEvents(
       `importing: read ${events(intake.count)}, ${formatRate(intake.count, elapsedMs)}`;
     await withProgress(context, describe, async () => {
       try {
-        await intake.readAll(withoutMark(readChunks(input, signal)));
+        await intake.readAll(utf8Input(readChunks(input, signal)));
         checkWhole(intake, options.count);
         await intake.filling!.finish();
       } catch (cause) {

@@ -3,6 +3,7 @@ import { restoreBucket } from '../../../backup/bucket/restore-bucket.ts';
 import { Cluster } from '../../../backup/cluster.ts';
 import type { Plan } from '../../../backup/restore.ts';
 import { Transfer } from '../../../backup/transfer.ts';
+import { fileText } from '../../../config/file-text.ts';
 import { counted } from '../../../model/quantities.ts';
 import { openRemoteStore } from '../../../object-store/open-store.ts';
 import { DamageError, type Store } from '../../../object-store/store.ts';
@@ -74,9 +75,7 @@ async function open(
   { env, variables, signal }: CommandContext,
 ): Promise<Store> {
   const key =
-    file === undefined
-      ? undefined
-      : { file, text: new TextDecoder().decode(await env.files.readFile(file)) };
+    file === undefined ? undefined : { file, text: fileText(await env.files.readFile(file)) };
   const location = place.includes('://') ? place : resolve(place);
   return await openRemoteStore({ location, key }, { ...env, variables, signal });
 }

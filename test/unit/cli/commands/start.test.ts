@@ -123,7 +123,7 @@ test('a file may be UTF-16, as Windows writes it, and nothing else but UTF-8', a
   const env = memoryEnv();
   await replaceFile(env.files, '/', 'varve.yaml', Buffer.from('broker.rack: M\xfcnchen', 'latin1'));
   const refused = await start(['--data-dir', 'data', '--config', '/varve.yaml'], { env });
-  expect(refused.stderr).toContain('/varve.yaml is neither UTF-8 nor UTF-16; save it as UTF-8');
+  expect(refused.stderr).toMatch(/\/varve\.yaml:1\b.*save the file as UTF-8/);
 });
 
 test('a variable that is no setting is warned of in the log', async () => {

@@ -53,6 +53,8 @@ test('the file is ISO 8859-1 unless it has a BOM', async () => {
   ]) {
     expect((await read(bytes)).clientId).toBe('ä');
   }
+  // Not Windows-1252, which has other characters from 0x80 to 0x9f.
+  expect((await read(Buffer.from('client.id=ß'))).clientId).toBe('\xc3\x9f');
 });
 
 test('a file for librdkafka is UTF-8 and has no escapes', async () => {

@@ -1,3 +1,4 @@
+import leven from 'leven';
 import { type Setting, SettingError, type SettingGroup } from './setting.ts';
 
 /** The text of a setting, and its origin: `varve.yaml:3:5`, a variable or a flag. */
@@ -89,7 +90,7 @@ export function nearestKey(key: string, known: readonly string[]): string | unde
   for (const candidate of known) {
     // This also limits the work, as a key from a client may have any length.
     if (Math.abs(key.length - candidate.length) >= best) continue;
-    const distance = editDistance(key, candidate);
+    const distance = leven(key, candidate);
     if (distance < best) {
       best = distance;
       nearest = candidate;
@@ -115,18 +116,4 @@ function parseGiven<T>(declared: Setting<T>, given: string | GivenSetting): T {
 function meant(type: string, text: string): string {
   if (type === 'text') return text;
   return text.trim().replace(/^(["'])(.*)\1$/, '$2');
-}
-
-/** Levenshtein distance: insertions, deletions and replacements of one character. */
-export function editDistance(from: string, to: string): number {
-  let previous = Array.from({ length: to.length + 1 }, (_, i) => i);
-  for (let i = 1; i <= from.length; i++) {
-    const current = [i];
-    for (let j = 1; j <= to.length; j++) {
-      const replaced = previous[j - 1]! + (from[i - 1] === to[j - 1] ? 0 : 1);
-      current.push(Math.min(replaced, previous[j]! + 1, current[j - 1]! + 1));
-    }
-    previous = current;
-  }
-  return previous[to.length]!;
 }

@@ -1,6 +1,6 @@
+import leven from 'leven';
 import {
   type AnySettingGroup,
-  editDistance,
   type GivenSetting,
   nearestKey,
   settingKeys,
@@ -98,7 +98,7 @@ function addVariables(
     }
     const nearest = nearestKey(name, [...keyByVariable.keys()]);
     const isMeant = (each: string): boolean =>
-      PROTECTING.test(each) && editDistance(name, variableName(each)) <= TYPO_EDITS_MAX;
+      PROTECTING.test(each) && leven(name, variableName(each)) <= TYPO_EDITS_MAX;
     if (keys.some(isMeant))
       throw new SettingError(name, `is the variable of no setting, did you mean ${nearest}`);
     const hint = nearest === undefined ? '' : `, did you mean ${nearest}`;

@@ -1,5 +1,5 @@
+import Heap from 'tinyqueue';
 import type { KeyLimits } from '../metadata/metadata-records.ts';
-import { Heap } from '../model/heap.ts';
 import { BURST_MS } from './allowances.ts';
 import type { Job } from './job-chunks.ts';
 import { RestingKeys } from './resting-keys.ts';
@@ -39,7 +39,7 @@ export class KeyThrottle {
   readonly #madeUpMs = new Map<Job, number>();
   readonly #next = new Map<Job, Key>();
   readonly #changed = new Set<Key>();
-  readonly #checks = new Heap<{ ms: number; key: Key }>((a, b) => a.ms < b.ms);
+  readonly #checks = new Heap<{ ms: number; key: Key }>([], (a, b) => a.ms - b.ms);
 
   constructor(limits: KeyLimits) {
     this.#limits = limits;

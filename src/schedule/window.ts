@@ -1,5 +1,5 @@
+import Heap from 'tinyqueue';
 import type { HashSeed } from '../log/format/key-hash.ts';
-import { Heap } from '../model/heap.ts';
 import type { TopicId } from '../model/ids.ts';
 import { bufferedBytes, type Entry, EntryBuffer, type Position } from './entry-buffer.ts';
 import { LiveRecords } from './live-records.ts';
@@ -323,7 +323,7 @@ export class Window {
 
   /** Takes a target's queue out of the window, and returns its live entries. */
   #unload(target: Target): Position[] {
-    const places = this.#liveOf(this.#queues.get(target)!.heap.unordered());
+    const places = this.#liveOf(this.#queues.get(target)!.heap.data);
     const positions = places.map((at) => this.#positionAt(at));
     for (const { offset } of positions) this.#loaded.delete(offset);
     this.#queues.delete(target);
@@ -345,7 +345,7 @@ export class Window {
 
   #first(queue: TargetQueue): number | undefined {
     const { heap } = queue;
-    while (heap.size > 0 && !this.#loaded.has(this.#buffer.offsetAt(heap.peek()!)))
+    while (heap.length > 0 && !this.#loaded.has(this.#buffer.offsetAt(heap.peek()!)))
       queue.bytes -= this.#buffer.sizeAt(heap.pop()!);
     return heap.peek();
   }
@@ -353,7 +353,7 @@ export class Window {
   #push(target: Target, at: number): void {
     let queue = this.#queues.get(target);
     if (queue === undefined) {
-      queue = { heap: new Heap<number>((a, b) => this.#buffer.compare(a, b) < 0), bytes: 0 };
+      queue = { heap: new Heap<number>([], (a, b) => this.#buffer.compare(a, b)), bytes: 0 };
       this.#queues.set(target, queue);
     }
     queue.heap.push(at);

@@ -53,7 +53,7 @@ export const layers: ReadonlyMap<string, Module> = new Map([
   ['testing', moduleIn(9)],
 ]);
 
-/** Which module a package may be imported by; a package that is not here may not be imported. */
+/** Which module a package may be imported by; one that is in no list may not be imported. */
 export const packageModules: ReadonlyMap<string, string> = new Map([
   ['@grpc/grpc-js', 'rpc'],
   ['@grpc/proto-loader', 'rpc'],
@@ -79,6 +79,9 @@ export const packageModules: ReadonlyMap<string, string> = new Map([
   ['openid-client', 'console'],
   ['node-forge', 'kafka-import'],
 ]);
+
+/** Packages that only compute, which any module may import. The build bundles them. */
+const computingPackages = ['@exodus/bytes', 'leven', 'tinyqueue'];
 
 /** Modules of Node that compute and nothing else; pure modules do without them too. */
 const computingModules = [
@@ -162,6 +165,7 @@ export function checkPackages(files: readonly SourceFile[]): string[] {
 }
 
 function isAllowed(from: string, { target }: Import): boolean {
+  if (computingPackages.includes(packageOf(target))) return true;
   if (!target.startsWith('node:')) return packageModules.get(packageOf(target)) === from;
   if (layers.get(from)?.isPure) return false;
   if (from === 'env' || computingModules.includes(target)) return true;

@@ -41,17 +41,29 @@ export function globalTime(): RealTime {
   };
 }
 
-/** One is enough for a working timer. The others leave room for a runtime with another order. */
+/** Well beyond the millisecond that the shortest timeout takes. */
+const PROBED_SECONDS = 0.02;
+/** A timer that is due needs one. The others leave room for a runtime with another order. */
 const PROBED_TURNS = 10;
 
 /**
- * Whether the global timers and those of `realTime` fire while the event loop goes on. Their
- * identity would not tell, as tracing libraries wrap them.
+ * Whether the global timers fire while the event loop goes on. Their identity would not tell, as
+ * tracing libraries wrap them. If they do, they replace fakes that were there when Varve was loaded.
  */
 export async function doTimersRun(): Promise<boolean> {
+  const global = globalTime();
+  const [isGlobalReal, isOwnReal] = await Promise.all([fires(global), fires(realTime)]);
+  if (isGlobalReal && !isOwnReal) Object.assign(realTime, global);
+  return isGlobalReal;
+}
+
+async function fires(time: RealTime): Promise<boolean> {
   let pending = 2;
-  setImmediate(() => pending--);
-  realTime.setImmediate(() => pending--);
-  for (let turn = 0; turn < PROBED_TURNS && pending > 0; turn++) await scheduler.yield();
+  time.setImmediate(() => pending--);
+  time.setTimeout(() => pending--, 0);
+  // Fake timers leave this clock alone.
+  const end = process.uptime() + PROBED_SECONDS;
+  for (let late = 0; pending > 0 && late < PROBED_TURNS; await scheduler.yield())
+    if (process.uptime() > end) late++;
   return pending === 0;
 }

@@ -83,15 +83,19 @@ test.concurrent('a client that was loaded under fakes works once `varve/testing`
   expect({ code, stdout }).toEqual({ code: 0, stdout: '0\n' });
 });
 
-test.concurrent.for(['before', 'after'])(
-  'without `varve/testing`, `connect` says what to do about fakes from %s the import',
-  async (when, { expect }) => {
+test.concurrent.for([
+  ['before', '{}'],
+  ['after', '{}'],
+  ['before', "{ apis: ['setTimeout'] }"],
+])(
+  'without `varve/testing`, `connect` says what to do about fakes from %s the import, with %s',
+  async ([when, options], { expect }) => {
     await using broker = await testing.startBroker();
     const { code, stdout } = await run(`
     import { mock } from 'node:test';
-    if (${when === 'before'}) mock.timers.enable();
+    if (${when === 'before'}) mock.timers.enable(${options});
     const { connect } = await import(${CLIENT});
-    if (${when === 'after'}) mock.timers.enable();
+    if (${when === 'after'}) mock.timers.enable(${options});
     console.log(await connect({ brokers: ['${broker.address}'] }).catch(String));`);
     expect({ code, stdout }).toEqual({
       code: 0,
@@ -107,6 +111,18 @@ test.concurrent('without `varve/testing`, `startServer` refuses fakes, too', asy
     mock.timers.enable();
     console.log(await startServer({}).catch(String));`);
   expect(stdout).toContain("import 'varve/testing' first");
+});
+
+test.concurrent('fakes that have ended since the import do no harm', async ({ expect }) => {
+  await using broker = await testing.startBroker({ topics: { t: 1 } });
+  const { code, stdout } = await run(`
+    import { mock } from 'node:test';
+    mock.timers.enable();
+    const { connect } = await import(${CLIENT});
+    mock.timers.reset();
+    await using client = await connect({ brokers: ['${broker.address}'] });
+    console.log((await client.producer().send({ topic: 't', value: null })).offset);`);
+  expect({ code, stdout }).toEqual({ code: 0, stdout: '0\n' });
 });
 
 test.concurrent('timers that a tracing library wraps are no fakes', async ({ expect }) => {

@@ -50,14 +50,7 @@ const bundle = (input, output, options) =>
     // tools. The small libraries are ES modules, which Jest cannot `require`, and each file of
     // theirs would add to the time of a start.
     ssr: {
-      noExternal: [
-        'valibot',
-        /^@platformatic\//,
-        '@exodus/bytes',
-        'leven',
-        'quick-lru',
-        'tinyqueue',
-      ],
+      noExternal: ['valibot', /^@platformatic\//, '@exodus/bytes', 'leven', 'tinyqueue'],
     },
     build: {
       ssr: true,

@@ -255,7 +255,8 @@ const keyMessages: readonly Target[] = [
 /** The live fuzzer makes this queue, and a topic of that name with jobs. */
 export const FUZZED_QUEUE = 'jobs';
 
-const acknowledgements = Object.values(AcknowledgeType).map((type, at) => ({
+const { unspecified: _, ...validTypes } = AcknowledgeType;
+const acknowledgements = Object.values(validTypes).map((type, at) => ({
   deliveryId: at + 1,
   type,
   ...(type === AcknowledgeType.retry

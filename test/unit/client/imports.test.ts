@@ -34,12 +34,13 @@ const moduleOf = (url: string): string | undefined => /\/src\/([^/]+)\//.exec(ur
 const packageOf = (url: string): string | undefined =>
   /.*\/node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(url)?.[1];
 
-test('importing the client loads no package and no module above rpc', async () => {
+test('importing the client loads no module above rpc, and only a package that is bundled', async () => {
   const loaded = await loadedBy(main);
   expect(loaded.length).toBeGreaterThan(30);
   const files = loaded.filter((url) => url.startsWith('file:'));
-  expect(files.map(packageOf).filter((name) => name !== undefined)).toEqual([]);
-  expect(files.filter((url) => !modules.includes(moduleOf(url) ?? ''))).toEqual([]);
+  expect(files.map(packageOf).filter((name) => name !== undefined)).toEqual(['tinyqueue']);
+  const own = files.filter((url) => packageOf(url) === undefined);
+  expect(own.filter((url) => !modules.includes(moduleOf(url) ?? ''))).toEqual([]);
 });
 
 test('a client that connects has the native checksum if it is there, and needs it for nothing', async () => {
@@ -74,5 +75,6 @@ test('connecting loads gRPC beside that, and nothing of the broker', async () =>
     expect(packages).not.toContain(name);
   }
   const files = loaded.filter((url) => url.startsWith('file:') && packageOf(url) === undefined);
-  expect(files.filter((url) => !modules.includes(moduleOf(url) ?? ''))).toEqual([]);
+  const own = files.filter((url) => packageOf(url) === undefined);
+  expect(own.filter((url) => !modules.includes(moduleOf(url) ?? ''))).toEqual([]);
 });

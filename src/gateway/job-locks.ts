@@ -59,7 +59,7 @@ export async function settleLocks(
   const described = Promise.withResolvers<Queue>();
   const failure = Promise.withResolvers<never>();
   const flush = (): void => {
-    for (const stream of leaders.streams) stream.flush(0, 0, false);
+    for (const stream of leaders.streams.all) stream.flush(0, 0, false);
   };
   const leaders = new LeaderStreams(
     name,
@@ -94,13 +94,10 @@ export async function settleLocks(
     return results.every(({ status }) => status === 'fulfilled');
   } finally {
     timer.cancel();
-    leaders.stop(ENDED);
-    for (const stream of leaders.streams) stream.abandon(ENDED);
+    leaders.abandon('the call has ended');
     release();
   }
 }
-
-const ENDED = 'the call has ended';
 
 /** The fields that neither a claim nor an outcome needs. */
 const UNKNOWN_JOB: Omit<DeliveredJob, 'topic' | 'partition' | 'lockId'> = {

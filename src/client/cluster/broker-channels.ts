@@ -107,6 +107,13 @@ export class BrokerChannels {
     for (const { nodeId } of brokers) this.#nodeAt.set(this.#routes.nameOf(nodeId)!, nodeId);
   }
 
+  /** Fetches the brokers in service and stores their addresses. */
+  async learnBrokers(options: BrokerCallOptions): Promise<readonly Broker[]> {
+    const { brokers } = await this.callAny(adminMethods.describeCluster, {}, options);
+    this.learn(brokers);
+    return brokers;
+  }
+
   /** The brokers that were in service at the last response. */
   get nodeIds(): number[] {
     return this.#routes.nodeIds;

@@ -1,4 +1,5 @@
 import { orAbort } from '../../env/abortable.ts';
+import type { TopicPartition } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { TopicDescription, TopicGrowth } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ClientEnv } from '../client-env.ts';
@@ -12,6 +13,8 @@ export interface PartitionLeader {
   readonly leaderId: number;
   readonly leaderEpoch: number;
 }
+
+const NO_LEADER: PartitionLeader = { leaderId: -1, leaderEpoch: -1 };
 
 /** A topic, as far as this client knows it. */
 export interface TopicMetadata {
@@ -100,6 +103,16 @@ export class ClusterMetadata {
     return this.#topics.get(name);
   }
 
+  leaderOf({ topic, partition }: TopicPartition): PartitionLeader {
+    return this.#topics.get(topic)?.partitions[partition] ?? NO_LEADER;
+  }
+
+  /** Whether another broker than `from` is known to lead the partition. */
+  hasMoved(place: TopicPartition, from: number): boolean {
+    const { leaderId } = this.leaderOf(place);
+    return leaderId >= 0 && leaderId !== from;
+  }
+
   /** The topic, unless it is due for a refresh. */
   freshTopic(name: string): TopicMetadata | undefined {
     const known = this.#topics.get(name);
@@ -140,6 +153,12 @@ export class ClusterMetadata {
     const { promise } = this.#next;
     if (!this.#isRunning) void this.#run();
     return promise;
+  }
+
+  /** `refresh` for the topics of these partitions. */
+  async refreshAll(places: readonly TopicPartition[], suspect?: number): Promise<void> {
+    const names = new Set(places.map(({ topic }) => topic));
+    await Promise.all(Array.from(names, (name) => this.refresh(name, suspect)));
   }
 
   /**

@@ -171,8 +171,8 @@ export class LeaderCalls {
   }
 
   /** `undefined` if the leader or its address is unknown. */
-  #leaderOf({ topic, partition }: TopicPartition): number | undefined {
-    const leaderId = this.#metadata.topic(topic)?.partitions[partition]?.leaderId ?? -1;
+  #leaderOf(place: TopicPartition): number | undefined {
+    const { leaderId } = this.#metadata.leaderOf(place);
     return this.#channels.channelOf(leaderId) === undefined ? undefined : leaderId;
   }
 }

@@ -1,6 +1,3 @@
-/** A broker that is silent for longer may hang, so the client asks whether it is fenced. */
-export const SUSPECT_MS: number = 1_000;
-
 /** A late tick counts as at most this share of the time limit. */
 const MAX_TICK_SHARE = 0.1;
 

@@ -1,5 +1,6 @@
 import type { Timers } from '../../env/ports.ts';
 import type { FetchWindowUpdate } from '../../rpc/generated/varve/v1/log.codec.ts';
+import { onceATurn } from '../once-a-turn.ts';
 import type { FetchBuffer } from './fetch-buffer.ts';
 import type { FetchConnection } from './fetch-connection.ts';
 import type { Lane } from './lane.ts';
@@ -32,11 +33,16 @@ export class FetchWindows {
   /** The lanes with a backlog at their brokers. */
   readonly #behind = new Set<Lane>();
   readonly #toRefill = new Set<Lane>();
-  #isDue = false;
+  /** The changes of one turn share a request. */
+  readonly #adjustSoon: () => void;
 
   constructor(prefetchBytes: number, deps: FetchWindowsDeps) {
     this.#prefetchBytes = prefetchBytes;
     this.#deps = deps;
+    this.#adjustSoon = onceATurn(deps.timers, () => {
+      if (this.excessBytes > 0) this.#trim();
+      this.#refill();
+    });
   }
 
   /** The window of a new position. Any partition may get records, so all count. */
@@ -109,17 +115,6 @@ export class FetchWindows {
     else this.#behind.delete(lane);
     lane.isBehind = isBehind;
     this.#deps.buffer.update(lane);
-  }
-
-  /** The changes of one turn share a request. */
-  #adjustSoon(): void {
-    if (this.#isDue) return;
-    this.#isDue = true;
-    this.#deps.timers.nextTurn(() => {
-      this.#isDue = false;
-      if (this.excessBytes > 0) this.#trim();
-      this.#refill();
-    });
   }
 
   /** A lane may have filled while it had the only backlog. It gives way to the others now. */

@@ -1,7 +1,7 @@
 import { delay } from '../../env/abortable.ts';
 import { randomId } from '../../env/random-id.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
-import { adminMethods, groupMethods } from '../../rpc/api/services.ts';
+import { groupMethods } from '../../rpc/api/services.ts';
 import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import type {
   AssignedPartition,
@@ -11,12 +11,12 @@ import type {
   OffsetCommit,
   OwnedPartition,
 } from '../../rpc/generated/varve/v1/group.ts';
-import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
-import { RpcCode, type RpcStatus } from '../../rpc/transport.ts';
+import type { RpcStatus } from '../../rpc/transport.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import { SilenceWatch } from '../cluster/silence.ts';
+import { BrokerStream, type StreamLink } from '../cluster/broker-stream.ts';
+import { BrokerStreams } from '../cluster/broker-streams.ts';
 import { closedError, errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
 import type { ClientLogger } from '../warnings.ts';
@@ -87,13 +87,31 @@ const expelling: readonly ProtocolError[] = [
   Errors.STALE_MEMBER_EPOCH,
 ];
 
+/** A stream to the coordinator, which responds to each heartbeat. */
+class JoinStream extends BrokerStream<JoinRequest, JoinResponse> {
+  readonly limitMs: number;
+  readonly #session: GroupSession;
+
+  constructor(link: StreamLink, session: GroupSession, limitMs: number) {
+    super(link, groupMethods.join);
+    this.#session = session;
+    this.limitMs = limitMs;
+  }
+
+  onMessage(response: JoinResponse): void {
+    this.silence.reset();
+    this.#session.onMessage(response);
+  }
+}
+
 /** The membership of a consumer in a group, over as many streams as it takes. */
-export class GroupSession implements TypedStreamEvents<JoinResponse> {
+export class GroupSession {
   readonly #settings: GroupSessionSettings;
   readonly #env: ClientEnv;
   readonly #deps: GroupSessionDeps;
   readonly #events: GroupSessionEvents;
-  #stream: TypedStream<JoinRequest> | undefined;
+  /** At most one. */
+  readonly #streams: BrokerStreams<JoinStream>;
   /** A join that is repeated under this id adds no second member. */
   readonly #proposedId: string;
   /** Empty until the coordinator has responded. */
@@ -107,7 +125,6 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   #correlationId = 0;
   readonly #unanswered = new Map<number, Unanswered>();
   readonly #stopBeating: () => void;
-  readonly #silence = new SilenceWatch();
   /** The session expires by the clock: the coordinator counts on while this process is blocked. */
   #heardMs = 0;
   #openedMs = 0;
@@ -124,6 +141,10 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     this.#env = env;
     this.#deps = deps;
     this.#events = events;
+    this.#streams = new BrokerStreams(env.clock, {
+      channels: deps.channels,
+      onLost: (_stream, _error, status) => this.#lost(status),
+    });
     const name = (settings.name || settings.clientId).slice(0, MAX_NAME_LENGTH).toWellFormed();
     this.#proposedId = `${name}-${randomId(env.random)}`;
     this.#stopBeating = this.#beat();
@@ -164,7 +185,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   async leave(commits: readonly OffsetCommit[] = []): Promise<void> {
     try {
       // The coordinator may have accepted a join that it has not answered yet.
-      if (this.#memberId === '' && this.#stream === undefined) return;
+      if (this.#memberId === '' && this.#streams.all.length === 0) return;
       expectStored(await this.#ask({ commits, leave: true }));
     } catch (error) {
       // Without a response the coordinator ends the session by itself.
@@ -177,8 +198,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   /** Ends the session without notifying the coordinator. */
   abort(): void {
     // A stream that is only ended stays open until a silent coordinator answers.
-    this.#over.abort();
-    this.#dropStream();
+    for (const stream of this.#streams.release()) stream.abandon('the session is over');
     this.#end();
   }
 
@@ -195,7 +215,6 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   onMessage(response: JoinResponse): void {
     const { correlationId, memberId, memberEpoch, assignment, commits } = response;
     if (this.#over.signal.aborted) return;
-    this.#silence.reset();
     this.#heardMs = this.#env.clock.monotonicMs();
     if (this.#heardMs - this.#openedMs > STEADY_MS) this.#attempts = 0;
     if (memberId !== '') {
@@ -212,14 +231,8 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     this.#events.onAssigned(assignment.partitions);
   }
 
-  onDrain(): void {}
-
-  onEnd(): void {}
-
-  onClose(status: RpcStatus): void {
-    this.#stream = undefined;
+  #lost(status: RpcStatus): void {
     this.#assignmentNumber = undefined;
-    if (this.#over.signal.aborted) return;
     const error = errorOfRpcStatus(status);
     const { group } = this.#settings;
     this.#deps.logger.info(
@@ -264,14 +277,14 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   /** Without a stream it is sent when there is one. */
   #send(message: Partial<JoinRequest>): number {
     const correlationId = ++this.#correlationId;
-    this.#stream?.send({ commits: [], leave: false, ...message, correlationId });
+    this.#streams.all[0]?.wire.send({ commits: [], leave: false, ...message, correlationId });
     return correlationId;
   }
 
   async #connect(): Promise<void> {
     const { signal } = this.#over;
-    const { group, requestTimeoutMs: timeoutMs } = this.#settings;
-    while (!signal.aborted && this.#stream === undefined) {
+    const { group, sessionTimeoutMs, requestTimeoutMs: timeoutMs } = this.#settings;
+    while (!signal.aborted && this.#streams.all.length === 0) {
       try {
         if (this.#attempts > 0) {
           await delay(retryMs(this.#attempts - 1, this.#env.random), this.#env.timers, signal);
@@ -282,17 +295,10 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
         const options = { timeoutMs, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, signal };
         const { nodeId } = await channels.callAny(groupMethods.findCoordinator, request, options);
         if (signal.aborted) return;
-        const channel = channels.channelOf(nodeId);
-        if (channel === undefined) {
-          channels.learn(
-            (await channels.callAny(adminMethods.describeCluster, {}, options)).brokers,
-          );
-          continue;
-        }
-        this.#silence.reset();
         this.#openedMs = this.#env.clock.monotonicMs();
-        this.#stream = openStream(channel, groupMethods.join, this);
-        this.#join();
+        const open = (link: StreamLink) => new JoinStream(link, this, sessionTimeoutMs / 2);
+        if (this.#streams.open(nodeId, open) instanceof JoinStream) this.#join();
+        else await channels.learnBrokers(options);
       } catch (error) {
         if (signal.aborted) return;
         if (VarveError.is(error) && error.retriable) continue;
@@ -325,16 +331,10 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     const intervalMs = Math.min(MAX_HEARTBEAT_MS, Math.ceil(sessionTimeoutMs / HEARTBEATS));
     const beat = (): void => {
       this.#send({});
-      const limitMs = sessionTimeoutMs / 2;
-      this.#silence.tick(intervalMs, this.#env.clock.monotonicMs(), limitMs);
       // The coordinator may be frozen, and another broker coordinate the group by now.
-      if (!this.expireIfSilent() && this.#silence.exceeds(limitMs)) this.#dropStream();
+      if (!this.expireIfSilent()) this.#streams.tick(intervalMs);
     };
     return every(this.#env.timers, intervalMs, beat, { keepsProcess: true });
-  }
-
-  #dropStream(): void {
-    this.#stream?.fail({ code: RpcCode.UNAVAILABLE, message: 'the coordinator does not answer' });
   }
 
   /** Ends the membership here. The coordinator ends it by itself, if it has not done so. */
@@ -365,8 +365,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     this.#over.abort();
     this.#stopBeating();
     this.#rejectAll(closedError('consumer'));
-    this.#stream?.end();
-    this.#stream = undefined;
+    for (const { wire } of this.#streams.release()) wire.end();
   }
 }
 

@@ -3,9 +3,8 @@ import { KEYS_MOVED } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import { BrokerStreams } from '../cluster/broker-streams.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
-import { IDLE_WATCH_MS, REQUEST_WATCH_MS, type Watcher } from '../cluster/fence-watch.ts';
-import { SUSPECT_MS } from '../cluster/silence.ts';
 import type { Deadline } from '../deadline.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
 import { mayHaveStored } from '../producer/produce-reactions.ts';
@@ -21,22 +20,14 @@ import {
   type StreamKind,
 } from './key-stream.ts';
 
-/** A stream that owes responses and brings none for this long is replaced. */
-const DEAD_MS = 10_000;
-/** An open stream keeps the process alive, so one that nobody uses is closed. */
-const IDLE_MS = 2_000;
-
 /** Brings items to the leaders of their partitions, and repeats them until they are answered. */
 export class KeyRouter {
   /** Hears how the bytes of writes change that are still on their way, although their calls have ended. */
   onAbandoned: ((growth: number) => void) | undefined;
   readonly #env: ClientEnv;
-  readonly #channels: BrokerChannels;
   readonly #metadata: ClusterMetadata;
   readonly #maxMessageBytes: number;
-  readonly #requestWatcher = this.#watcherOf(REQUEST_WATCH_MS, (kind) => kind !== POLLS);
-  readonly #pollWatcher = this.#watcherOf(IDLE_WATCH_MS, (kind) => kind === POLLS);
-  #streams: KeyStream[] = [];
+  readonly #streams: BrokerStreams<KeyStream>;
 
   constructor(
     env: ClientEnv,
@@ -45,7 +36,7 @@ export class KeyRouter {
     maxMessageBytes: number,
   ) {
     this.#env = env;
-    this.#channels = channels;
+    this.#streams = new BrokerStreams(env.clock, { channels, metadata });
     this.#metadata = metadata;
     this.#maxMessageBytes = maxMessageBytes;
   }
@@ -75,9 +66,7 @@ export class KeyRouter {
   }
 
   close(): void {
-    this.#channels.fenceWatch.remove(this.#requestWatcher);
-    this.#channels.fenceWatch.remove(this.#pollWatcher);
-    for (const stream of this.#streams.splice(0)) stream.abandon('the client is closed');
+    for (const stream of this.#streams.release()) stream.abandon('the client is closed');
   }
 
   /**
@@ -87,15 +76,15 @@ export class KeyRouter {
    */
   backOff(
     ms: number,
-    { topic, partition }: KeyItem,
+    item: KeyItem,
     tried: KeyStream | VarveError,
   ): { readonly over: Promise<void>; readonly timer: Timer } {
     const asked = tried instanceof KeyStream ? tried.nodeId : undefined;
     if (asked === undefined) this.#metadata.rotateBroker();
-    const refreshed = this.#metadata.refresh(topic, asked);
+    const refreshed = this.#metadata.refresh(item.topic, asked);
     const { promise, resolve } = Promise.withResolvers<void>();
     if (asked !== undefined)
-      void refreshed.then(() => this.#hasMoved({ topic, partition }, asked) && resolve());
+      void refreshed.then(() => this.#metadata.hasMoved(item, asked) && resolve());
     return { over: promise, timer: this.#env.timers.after(ms, resolve) };
   }
 
@@ -104,79 +93,23 @@ export class KeyRouter {
     const known = this.#metadata.topic(item.topic);
     if (known === undefined) return this.#metadata.errorOf(item.topic) ?? noLeader(item);
     if (known.topicId !== item.topicId) return recreated(item.topic);
-    const nodeId = known.partitions[item.partition]?.leaderId ?? -1;
-    const open = this.#streams.find(
-      (one) => one.kind === kind && one.nodeId === nodeId && one.hasCapacity,
+    const { leaderId } = this.#metadata.leaderOf(item);
+    const open = this.#streams.all.find(
+      (one) => one.kind === kind && one.nodeId === leaderId && one.hasCapacity,
     );
     if (open !== undefined) return open;
-    const channel = this.#channels.channelOf(nodeId);
-    if (channel === undefined) return noLeader(item);
-    const name = this.#channels.streamName(nodeId);
-    const to = { nodeId, channel, name, maxMessageBytes: this.#maxMessageBytes };
-    const stream = new KeyStream(
-      kind,
-      this.#env,
-      to,
-      kind === READS || kind === POLLS ? undefined : this.onAbandoned,
+    const onAbandoned = kind === READS || kind === POLLS ? undefined : this.onAbandoned;
+    const stream = this.#streams.open(
+      leaderId,
+      (link) => new KeyStream(link, kind, this.#env, this.#maxMessageBytes, onAbandoned),
     );
-    this.#streams.push(stream);
-    this.#channels.fenceWatch.add(kind === POLLS ? this.#pollWatcher : this.#requestWatcher);
-    return stream;
-  }
-
-  #watcherOf(intervalMs: number, covers: (kind: StreamKind) => boolean): Watcher {
-    return {
-      intervalMs,
-      silent: () => this.#inspect(intervalMs, covers),
-      onFenced: (nodeId) => void this.#leave(nodeId),
-    };
-  }
-
-  /**
-   * Closes the streams that are idle or dead. Returns the silent brokers, or undefined if no stream
-   * is left.
-   */
-  #inspect(intervalMs: number, covers: (kind: StreamKind) => boolean): number[] | undefined {
-    const nowMs = this.#env.clock.monotonicMs();
-    const silent = new Set<number>();
-    for (const stream of this.#streams) {
-      if (!covers(stream.kind)) continue;
-      const isIdle = !stream.awaits(() => true);
-      const limitMs = isIdle ? IDLE_MS : stream.kind.waitMs + DEAD_MS;
-      stream.silence.tick(intervalMs, nowMs, limitMs);
-      if (stream.silence.exceeds(limitMs)) stream.abandon(`no answer within ${limitMs} ms`);
-      else if (stream.awaits(({ sinceMs }) => nowMs - sinceMs >= SUSPECT_MS))
-        silent.add(stream.nodeId);
-    }
-    this.#streams = this.#streams.filter(({ isClosed }) => !isClosed);
-    return this.#streams.some(({ kind }) => covers(kind)) ? [...silent] : undefined;
-  }
-
-  /**
-   * Stops waiting for a fenced broker once another one leads. Until then its response may still
-   * come.
-   */
-  async #leave(nodeId: number): Promise<void> {
-    const streams = this.#streams.filter((stream) => stream.nodeId === nodeId);
-    const topics = new Set(
-      streams.flatMap((stream) => [...stream.awaited()]).map(({ call }) => call.item.topic),
-    );
-    await Promise.all([...topics].map((topic) => this.#metadata.refresh(topic, nodeId)));
-    for (const stream of streams) {
-      if (stream.awaits(({ call }) => this.#hasMoved(call.item, nodeId)))
-        stream.abandon('the broker is out of service');
-    }
+    return stream instanceof KeyStream ? stream : noLeader(item);
   }
 
   /** Whether a leader has refused the item because its topic has got more partitions. */
   isMisrouted({ topic, partitionCount }: KeyItem, { reason }: VarveError): boolean {
     if (!partitionCount || reason !== KEYS_MOVED.reason) return false;
     return partitionCount < (this.#metadata.topic(topic)?.partitions.length ?? 0);
-  }
-
-  #hasMoved({ topic, partition }: Pick<KeyItem, 'topic' | 'partition'>, from: number): boolean {
-    const leaderId = this.#metadata.topic(topic)?.partitions[partition]?.leaderId ?? -1;
-    return leaderId >= 0 && leaderId !== from;
   }
 }
 

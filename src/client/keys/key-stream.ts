@@ -6,17 +6,13 @@ import type {
   KeyRead,
   KeyRecords,
 } from '../../rpc/generated/varve/v1/key.ts';
-import {
-  type Method,
-  openStream,
-  type TypedStream,
-  type TypedStreamEvents,
-} from '../../rpc/method.ts';
-import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
+import type { Method } from '../../rpc/method.ts';
 import type { ClientEnv } from '../client-env.ts';
-import { SilenceWatch } from '../cluster/silence.ts';
-import { errorOfStatus, type VarveError } from '../errors.ts';
+import { BrokerStream, type StreamLink, SUSPECT_MS } from '../cluster/broker-stream.ts';
+import { IDLE_WATCH_MS, REQUEST_WATCH_MS } from '../cluster/fence-watch.ts';
+import type { VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
+import { onceATurn } from '../once-a-turn.ts';
 import { Slots } from '../slots.ts';
 
 /** What appends and reads have in common. */
@@ -105,6 +101,10 @@ export const PART_BYTES = 64;
 export const BROKER_TIMEOUT_MS = 5_000;
 /** A stream whose items were refused sends at least so many at a time, and one more for every eighth response. */
 const AFTER_OVERLOAD = { leastSent: 16, growth: 1 / 8 };
+/** A stream that owes responses and brings none for this long is replaced. */
+const DEAD_MS = 10_000;
+/** An open stream keeps the process alive, so one that nobody uses is closed. */
+const IDLE_MS = 2_000;
 const MESSAGE_BYTES = 1024 * 1024;
 const WITHDRAWALS_IN_A_MESSAGE = 1_000;
 
@@ -153,14 +153,12 @@ export class Attempt {
  * One stream of the key service to one broker. The items of one turn of the event loop share a
  * message.
  */
-export class KeyStream implements TypedStreamEvents<unknown> {
+export class KeyStream extends BrokerStream {
   readonly kind: StreamKind;
-  readonly nodeId: number;
-  readonly silence: SilenceWatch = new SilenceWatch();
+  override readonly watchMs: number;
   readonly messageBytes: number;
   readonly #env: ClientEnv;
-  readonly #name: string;
-  readonly #stream: TypedStream<unknown>;
+  readonly #flushSoon: () => void;
   readonly #unsent = new Fifo<Attempt>();
   /**
    * What the broker has not answered yet, by correlation id. The call of such an attempt may have
@@ -180,42 +178,39 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   /** Follows what the broker takes. Refused items would cost both sides a retry each. */
   #maxSent: number;
   #mayWrite = true;
-  #isFlushDue = false;
-  #isClosed = false;
 
   constructor(
+    link: StreamLink,
     kind: StreamKind,
     env: ClientEnv,
-    to: { nodeId: number; channel: Channel; name: string; maxMessageBytes: number },
+    maxMessageBytes: number,
     onAbandoned?: (growth: number) => void,
   ) {
+    super(link, kind.method);
     this.#onAbandoned = onAbandoned;
     this.kind = kind;
+    this.watchMs = kind.waitMs > 0 ? IDLE_WATCH_MS : REQUEST_WATCH_MS;
     this.#maxSent = kind.maxSent;
-    this.nodeId = to.nodeId;
     this.#env = env;
-    this.#name = to.name;
-    this.messageBytes = Math.min(MESSAGE_BYTES, to.maxMessageBytes);
-    this.#stream = openStream(to.channel, kind.method, this);
-  }
-
-  get isClosed(): boolean {
-    return this.#isClosed;
+    this.#flushSoon = onceATurn(env.timers, () => this.#flush());
+    this.messageBytes = Math.min(MESSAGE_BYTES, maxMessageBytes);
   }
 
   get hasCapacity(): boolean {
-    return !this.#isClosed && this.#bytes < this.kind.maxBytes;
+    return this.#bytes < this.kind.maxBytes;
   }
 
-  /** The attempts that a call waits for. */
-  *awaited(): Generator<Attempt, undefined> {
-    for (const attempts of [this.#sent, this.#unsent])
-      for (const attempt of attempts) if (attempt.isAwaited) yield attempt;
+  get limitMs(): number {
+    return this.#isIdle ? IDLE_MS : this.kind.waitMs + DEAD_MS;
   }
 
-  awaits(matches: (attempt: Attempt) => boolean): boolean {
-    for (const attempt of this.awaited()) if (matches(attempt)) return true;
-    return false;
+  /** A leader that is cut off still responds to some items, so the age of each counts. */
+  override isSuspect(nowMs: number): boolean {
+    return this.#awaited().some(({ sinceMs }) => nowMs - sinceMs >= SUSPECT_MS);
+  }
+
+  override awaitedPartitions(): KeyItem[] {
+    return Array.from(this.#awaited(), ({ call }) => call.item);
   }
 
   send(call: KeyCall): Attempt {
@@ -256,16 +251,9 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     });
   }
 
-  /** Ends the stream as if it had broken, so that its calls try again. */
-  abandon(message: string): void {
-    const status = { code: RpcCode.UNAVAILABLE, message };
-    this.#stream.fail(status);
-    this.onClose(status);
-  }
-
   onMessage(response: unknown): void {
     // A broker greets a throttled stream each second. That must not keep an unused one open.
-    if (this.awaits(() => true)) this.silence.reset();
+    if (!this.#isIdle) this.silence.reset();
     for (const result of this.kind.responsesOf(response)) {
       const attempt = this.#sent.remove(result.correlationId);
       if (attempt !== undefined) this.#forget(attempt);
@@ -275,23 +263,24 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     if (this.#unsent.size > 0) this.#flushSoon();
   }
 
-  onDrain(): void {
+  override onDrain(): void {
     this.#mayWrite = true;
     this.#flush();
   }
 
-  onEnd(): void {
-    // The close follows, and its status may tell of a refusal.
+  protected override onClose(error: VarveError): void {
+    if (this.#abandonedBytes > 0) this.#onAbandoned?.(-this.#abandonedBytes);
+    for (const attempt of this.#awaited()) attempt.settle(error);
   }
 
-  onClose(status: RpcStatus): void {
-    this.#countAbandoned(-this.#abandonedBytes);
-    this.#isClosed = true;
-    let error: VarveError | undefined;
-    for (const attempt of this.awaited()) {
-      error ??= errorOfStatus(status, this.#name);
-      attempt.settle(error);
-    }
+  get #isIdle(): boolean {
+    return this.#awaited().next().done === true;
+  }
+
+  /** The attempts that a call waits for. */
+  *#awaited(): Generator<Attempt, undefined> {
+    for (const attempts of [this.#sent, this.#unsent])
+      for (const attempt of attempts) if (attempt.isAwaited) yield attempt;
   }
 
   #adapt({ error }: KeyResult): void {
@@ -310,28 +299,22 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   }
 
   #countAbandoned(growth: number): void {
-    if (this.#isClosed || growth === 0) return;
+    if (this.isClosed || growth === 0) return;
     this.#abandonedBytes += growth;
     this.#onAbandoned?.(growth);
   }
 
-  #flushSoon(): void {
-    if (!this.#isFlushDue) this.#env.timers.nextTurn(() => this.#flush());
-    this.#isFlushDue = true;
-  }
-
   #flush(): void {
-    this.#isFlushDue = false;
     while (this.#mayWrite && this.#unwanted.size > 0) {
       const attempts = [...this.#unwanted].slice(0, WITHDRAWALS_IN_A_MESSAGE);
       for (const attempt of attempts) this.#unwanted.delete(attempt);
       const items = attempts.map(({ call }) => call.item);
-      this.#mayWrite = this.#stream.send(this.kind.withdrawalOf!(items));
+      this.#mayWrite = this.wire.send(this.kind.withdrawalOf!(items));
     }
     while (this.#mayWrite) {
       const items = this.#nextMessage();
       if (items.length === 0) return;
-      this.#mayWrite = this.#stream.send(this.kind.requestOf(items));
+      this.#mayWrite = this.wire.send(this.kind.requestOf(items));
     }
   }
 

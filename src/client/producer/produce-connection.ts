@@ -1,4 +1,4 @@
-import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import type { TopicPartition } from '../../model/ids.ts';
 import { produceMethod } from '../../rpc/api/log-service.ts';
 import { Credit } from '../../rpc/credit.ts';
 import type {
@@ -7,9 +7,10 @@ import type {
   ProduceRequest,
   ProduceResponse,
 } from '../../rpc/generated/varve/v1/log.codec.ts';
-import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
-import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
-import { SilenceWatch } from '../cluster/silence.ts';
+import { RpcCode } from '../../rpc/transport.ts';
+import type { ClientEnv } from '../client-env.ts';
+import { BrokerStream, type StreamLink } from '../cluster/broker-stream.ts';
+import { REQUEST_WATCH_MS } from '../cluster/fence-watch.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import type { ProducerBatch } from './producer-batch.ts';
 
@@ -33,49 +34,44 @@ export interface ProduceConnectionEvents {
   onResponse(entries: readonly ProduceEntry[], responses: readonly ProducedPartition[]): void;
   /** More can be sent than before. */
   onWritable(): void;
-  /** Called once and last, with the entries that will get no response. */
-  onLost(unanswered: readonly ProduceEntry[], status: RpcStatus): void;
 }
 
-const TICK_MS = 100;
 /** How much longer than the request's own timeout the client waits for the response. */
 const GRACE_MS = 5000;
 /** How long the broker may take to end a stream that we have ended. */
 const CLOSE_MAX_WAIT_MS = 1000;
 
 /** One `Produce` stream to the leader of some partitions. */
-export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
-  /** Runs while the broker owes its greeting, or the response to the oldest request. */
-  readonly silence: SilenceWatch = new SilenceWatch();
+export class ProduceConnection extends BrokerStream<ProduceRequest, ProduceResponse> {
+  override readonly watchMs: number = REQUEST_WATCH_MS;
+  protected override readonly timeoutCode: RpcCode = RpcCode.DEADLINE_EXCEEDED;
   readonly #settings: ProduceConnectionSettings;
-  readonly #clock: Clock;
-  readonly #timers: Timers;
+  readonly #env: ClientEnv;
   readonly #events: ProduceConnectionEvents;
-  readonly #stream: TypedStream<ProduceRequest>;
   /** By correlation id, oldest first. */
   readonly #inFlight = new Map<number, readonly ProduceEntry[]>();
   readonly #credit = new Credit();
   readonly #closed = Promise.withResolvers<void>();
   #correlationId = 0;
-  #isWelcomed = false;
   /** When the broker last said that it holds requests back for a quota. */
   #throttledMs = Number.NEGATIVE_INFINITY;
   #mayWrite = true;
-  #isClosing = false;
-  #watch: Timer | undefined;
 
   constructor(
+    link: StreamLink,
     settings: ProduceConnectionSettings,
-    env: { readonly clock: Clock; readonly timers: Timers },
-    channel: Channel,
+    env: ClientEnv,
     events: ProduceConnectionEvents,
   ) {
+    super(link, produceMethod);
     this.#settings = settings;
-    this.#clock = env.clock;
-    this.#timers = env.timers;
+    this.#env = env;
     this.#events = events;
-    this.#stream = openStream(channel, produceMethod, this);
-    this.#keepWatch();
+  }
+
+  /** The broker owes its greeting, and then the response to the oldest request. */
+  get limitMs(): number | undefined {
+    return this.hasSpoken && this.isIdle ? undefined : this.#settings.requestTimeoutMs + GRACE_MS;
   }
 
   /** True if nothing is unanswered. */
@@ -92,14 +88,18 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
     return [...this.#inFlight.values()].flat();
   }
 
-  /** The broker has sent its greeting, so it is reachable. */
-  get isWelcomed(): boolean {
-    return this.#isWelcomed;
+  /** Whether the broker holds requests back for a quota. It says so about once a second. */
+  get isThrottled(): boolean {
+    return this.#env.clock.monotonicMs() - this.#throttledMs < 2_000;
+  }
+
+  override awaitedPartitions(): TopicPartition[] {
+    return this.unanswered.map(({ queue }) => queue);
   }
 
   /** Whether a request of this many batches and bytes may be sent now. */
   canSend(batches: number, bytes: number): boolean {
-    if (!this.#isWelcomed || !this.#mayWrite || this.#isClosing) return false;
+    if (!this.hasSpoken || !this.#mayWrite) return false;
     if (this.#inFlight.size >= this.#settings.maxInFlight) return false;
     // A batch that exceeds the whole credit window is sent alone, or it would never be sent.
     const isAlone = this.#inFlight.size === 0 && batches === 1;
@@ -119,101 +119,52 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
     this.#inFlight.set(correlationId, entries);
     const { acks, requestTimeoutMs: timeoutMs, transactionalId } = this.#settings;
     const request = { correlationId, acks, timeoutMs, partitions, transactionalId };
-    this.#mayWrite = this.#stream.sendShared(request, () => {
+    this.#mayWrite = this.wire.sendShared(request, () => {
       for (const { batch } of entries) batch.returnBytes();
     });
-    this.#keepWatch();
+    this.link.watch();
   }
 
-  /** Ends the stream when all is answered, or the broker does not end it in time. */
+  /** Ends the stream in order if the broker owes nothing, and otherwise at once. */
   async close(): Promise<void> {
-    this.#isClosing = true;
-    this.#endWhenIdle();
-    const destroy = this.#timers.after(CLOSE_MAX_WAIT_MS, () => void this.abort());
+    const abort = (): void =>
+      this.wire.fail({ code: RpcCode.CANCELLED, message: 'the producer was closed' });
+    if (this.limitMs === undefined) this.wire.end();
+    else abort();
+    const timer = this.#env.timers.after(CLOSE_MAX_WAIT_MS, abort);
     await this.#closed.promise;
-    destroy.cancel();
-  }
-
-  /** Ends the stream now. */
-  abort(): Promise<void> {
-    this.#stream.fail({ code: RpcCode.CANCELLED, message: 'the producer was closed' });
-    return this.#closed.promise;
-  }
-
-  /** Ends the stream as if it had broken, so that its batches go to their new leaders. */
-  abandon(): void {
-    this.#stream.fail({ code: RpcCode.UNAVAILABLE, message: 'the broker is out of service' });
+    timer.cancel();
   }
 
   onMessage(response: ProduceResponse): void {
     const isThrottled =
-      this.#isWelcomed && response.correlationId === 0 && response.creditBytes === 0;
-    if (isThrottled) this.#throttledMs = this.#clock.monotonicMs();
+      this.hasSpoken && response.correlationId === 0 && response.creditBytes === 0;
+    if (isThrottled) this.#throttledMs = this.#env.clock.monotonicMs();
     const [oldestId] = this.#inFlight.keys();
-    if (!this.#isWelcomed || isThrottled || response.correlationId === oldestId)
-      this.silence.reset();
-    this.#isWelcomed = true;
+    if (!this.hasSpoken || isThrottled || response.correlationId === oldestId) this.silence.reset();
     if (response.creditBytes > 0) this.#credit.grant(response.creditBytes);
     if (response.correlationId !== 0) this.#handleResponse(response);
     this.#events.onWritable();
-    this.#endWhenIdle();
   }
 
-  onDrain(): void {
+  override onDrain(): void {
     this.#mayWrite = true;
     this.#events.onWritable();
   }
 
-  onEnd(): void {
-    // The close follows.
-  }
-
-  onClose(status: RpcStatus): void {
-    this.#watch?.cancel();
-    this.#watch = undefined;
-    const { unanswered } = this;
-    this.#inFlight.clear();
-    this.#isClosing = true;
+  protected override onClose(): void {
     this.#closed.resolve();
-    this.#events.onLost(unanswered, status);
   }
 
   #handleResponse(response: ProduceResponse): void {
     const { correlationId, partitions } = response;
     const entries = this.#inFlight.get(correlationId);
     if (entries === undefined || !isResponseTo(entries, partitions)) {
-      const message = `the broker's answer ${correlationId} fits no request`;
-      this.#stream.fail({ code: RpcCode.INTERNAL, message });
+      this.abandon(`the broker's answer ${correlationId} fits no request`, RpcCode.INTERNAL);
       return;
     }
     this.#inFlight.delete(correlationId);
     this.#events.onResponse(entries, partitions);
-  }
-
-  #endWhenIdle(): void {
-    if (this.#isClosing && this.#inFlight.size === 0) this.#stream.end();
-  }
-
-  #keepWatch(): void {
-    this.#watch ??= this.#timers.after(TICK_MS, () => {
-      this.#watch = undefined;
-      if (this.#isWelcomed && this.isIdle) return;
-      const limitMs = this.#settings.requestTimeoutMs + GRACE_MS;
-      this.silence.tick(TICK_MS, this.#clock.monotonicMs(), limitMs);
-      if (this.silence.exceeds(limitMs)) this.#timedOut();
-      else this.#keepWatch();
-    });
-  }
-
-  /** Whether the broker holds requests back for a quota. It says so about once a second. */
-  get isThrottled(): boolean {
-    return this.#clock.monotonicMs() - this.#throttledMs < 2_000;
-  }
-
-  #timedOut(): void {
-    const { requestTimeoutMs } = this.#settings;
-    const message = `no answer within ${requestTimeoutMs + GRACE_MS} ms`;
-    this.#stream.fail({ code: RpcCode.DEADLINE_EXCEEDED, message });
   }
 }
 

@@ -1,19 +1,18 @@
-import type { Timer } from '../../env/ports.ts';
-import type { TopicPartition } from '../../model/ids.ts';
+import { Alarm } from '../../env/alarm.ts';
 import type { ProducedPartition } from '../../rpc/generated/varve/v1/log.codec.ts';
-import type { RpcStatus } from '../../rpc/transport.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import { BrokerStreams, type NoStream } from '../cluster/broker-streams.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
-import { REQUEST_WATCH_MS, type Watcher } from '../cluster/fence-watch.ts';
 import { LeaderFinder } from '../cluster/leader-finder.ts';
-import { SUSPECT_MS } from '../cluster/silence.ts';
-import { errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
+import { errorOfMessage, VarveError } from '../errors.ts';
+import { onceATurn } from '../once-a-turn.ts';
 import type { ClientLogger } from '../warnings.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import {
   ProduceConnection,
+  type ProduceConnectionEvents,
   type ProduceConnectionSettings,
   type ProduceEntry,
 } from './produce-connection.ts';
@@ -55,24 +54,18 @@ export interface SenderDeps {
  * happened, and on a timer.
  */
 export class Sender {
+  /** Schedules a scan of the queues for the end of this turn of the event loop. */
+  readonly wake: () => void;
   readonly #settings: SenderSettings;
   readonly #env: ClientEnv;
   readonly #deps: SenderDeps;
   readonly #leaders: LeaderFinder;
   /** `undefined` for a producer that is not idempotent, and for a transactional one. */
   readonly #ids: ProducerIds | undefined;
-  readonly #connections = new Map<number, ProduceConnection>();
-  readonly #watcher: Watcher = {
-    intervalMs: REQUEST_WATCH_MS,
-    silent: () => this.#silentLeaders(),
-    onFenced: (nodeId) => this.#fenced(nodeId),
-  };
+  readonly #streams: BrokerStreams<ProduceConnection>;
+  readonly #alarm: Alarm;
   /** The epoch of the newest transaction. */
   #transaction: ProducerIdentity | undefined;
-  #turnIsDue = false;
-  #timer: Timer | undefined;
-  /** When `#timer` fires. */
-  #timerAtMs = Number.POSITIVE_INFINITY;
   /** Until then neither a new batch nor a new timer triggers a scan of the queues. */
   #restsUntilMs = Number.NEGATIVE_INFINITY;
   #closed = false;
@@ -81,21 +74,19 @@ export class Sender {
     this.#settings = settings;
     this.#env = env;
     this.#deps = deps;
+    this.wake = onceATurn(env.timers, () => this.#pump());
+    this.#alarm = new Alarm(env, this.wake);
     this.#leaders = new LeaderFinder(env, deps.metadata);
+    this.#streams = new BrokerStreams(env.clock, {
+      ...deps,
+      backsOff: true,
+      onFenced: ({ nodeId }) => this.#ledBy(nodeId),
+      onLost: (connection, error) => this.#lost(connection, error),
+    });
     this.#ids =
       settings.isIdempotent && settings.transactionalId === undefined
-        ? new ProducerIds(settings.requestTimeoutMs, env, deps.channels, () => this.wake())
+        ? new ProducerIds(settings.requestTimeoutMs, env, deps.channels, this.wake)
         : undefined;
-  }
-
-  /** Schedules a scan of the queues for the end of this turn of the event loop. */
-  wake(): void {
-    if (this.#turnIsDue || this.#closed) return;
-    this.#turnIsDue = true;
-    this.#env.timers.nextTurn(() => {
-      this.#turnIsDue = false;
-      if (!this.#closed) this.#pump();
-    });
   }
 
   /** A record was appended to a batch. Hot path: most records change nothing for the sender. */
@@ -117,16 +108,8 @@ export class Sender {
 
   /** All batches must be settled. A later one opens its stream again. */
   async endStreams(): Promise<void> {
-    this.#deps.channels.fenceWatch.remove(this.#watcher);
-    this.#timer?.cancel();
-    this.#timerAtMs = Number.POSITIVE_INFINITY;
-    const connections = [...this.#connections.values()];
-    this.#connections.clear();
-    await Promise.all(
-      connections.map((connection) =>
-        connection.isIdle && connection.isWelcomed ? connection.close() : connection.abort(),
-      ),
-    );
+    this.#alarm.cancel();
+    await Promise.all(this.#streams.release().map((connection) => connection.close()));
   }
 
   /**
@@ -135,16 +118,16 @@ export class Sender {
    */
   #begun({ topic, partition, createdMs }: ProducerBatchPlace): void {
     const { accumulator } = this.#deps;
-    const connection = this.#connections.get(this.#leaderOf({ topic, partition }));
     const queue = accumulator.topic(topic)!.queues[partition]!;
-    const dueMs = connection?.isBusy
+    const dueMs = this.#streamOf(queue)?.isBusy
       ? Math.min(queue.closesAtMs, queue.expiresAtMs)
       : this.#restsUntilMs;
     if (dueMs <= createdMs || accumulator.isFlushing) this.wake();
-    else this.#wakeAt(dueMs, createdMs);
+    else this.#alarm.ringBy(dueMs);
   }
 
   #pump(): void {
+    if (this.#closed) return;
     const { accumulator } = this.#deps;
     const nowMs = this.#env.clock.monotonicMs();
     const { active } = accumulator;
@@ -152,7 +135,7 @@ export class Sender {
     let wakeMs = Number.POSITIVE_INFINITY;
     // Iterating a Set also visits queues that are added meanwhile, each once.
     for (const queue of active) {
-      if (queue.expiresAtMs <= nowMs && this.#connections.get(this.#leaderOf(queue))?.isThrottled)
+      if (queue.expiresAtMs <= nowMs && this.#streamOf(queue)?.isThrottled)
         queue.blame(overQuota());
       wakeMs = Math.min(wakeMs, queue.expire(nowMs), accumulator.closeIfOld(queue, nowMs));
       accumulator.withdrawStale(queue);
@@ -175,38 +158,25 @@ export class Sender {
     }
     accumulator.hasNewFullBatch = false;
     for (const [leaderId, queues] of ready) {
-      const connection = this.#connectionTo(leaderId, nowMs);
-      if (connection !== undefined) this.#fill(connection, queues, nowMs);
-      else wakeMs = Math.min(wakeMs, this.#deps.channels.health.reconnectAtMs(leaderId));
+      const found = this.#streams.to(leaderId) ?? this.#open(leaderId);
+      if (found instanceof ProduceConnection) this.#fill(found, queues, nowMs);
+      else {
+        if (found.lacksAddress) void this.#deps.metadata.refreshAll(queues, leaderId);
+        wakeMs = Math.min(wakeMs, found.retryAtMs);
+      }
     }
     this.#restsUntilMs = nowMs + Math.floor(active.size / QUEUES_PER_REST_MS);
-    this.#wakeAt(Math.max(wakeMs, this.#restsUntilMs), nowMs);
+    this.#alarm.ringBy(Math.max(wakeMs, this.#restsUntilMs));
     if (active.size === 0) this.#deps.onEmpty();
-    else this.#deps.channels.fenceWatch.add(this.#watcher);
   }
 
-  #silentLeaders(): number[] | undefined {
-    if (this.#deps.accumulator.active.size === 0) return undefined;
-    return [...this.#connections]
-      .filter(([, { silence }]) => silence.exceeds(SUSPECT_MS))
-      .map(([nodeId]) => nodeId);
+  #streamOf(queue: PartitionQueue): ProduceConnection | undefined {
+    return this.#streams.to(this.#deps.metadata.leaderOf(queue).leaderId);
   }
 
-  /**
-   * Stops waiting for a fenced broker once another one leads. Until then its response may still
-   * come.
-   */
-  #fenced(nodeId: number): void {
-    void this.#refreshTopicsOf(nodeId).then(() => {
-      const connection = this.#connections.get(nodeId);
-      const leaders = connection?.unanswered.map(({ queue }) => this.#leaderOf(queue));
-      if (leaders?.some((leaderId) => leaderId >= 0 && leaderId !== nodeId)) connection!.abandon();
-    });
-  }
-
-  /** -1 if it is not known. */
-  #leaderOf({ topic, partition }: TopicPartition): number {
-    return this.#deps.metadata.topic(topic)?.partitions[partition]?.leaderId ?? -1;
+  #ledBy(nodeId: number): PartitionQueue[] {
+    const { accumulator, metadata } = this.#deps;
+    return [...accumulator.active].filter((queue) => metadata.leaderOf(queue).leaderId === nodeId);
   }
 
   /** A partition cannot send. Its records get the error, now or when they time out. */
@@ -231,31 +201,15 @@ export class Sender {
     return false;
   }
 
-  /** The stream to a node; `undefined` during its reconnect backoff. */
-  #connectionTo(nodeId: number, nowMs: number): ProduceConnection | undefined {
-    const open = this.#connections.get(nodeId);
-    if (open !== undefined) return open;
-    if (nowMs < this.#deps.channels.health.reconnectAtMs(nodeId)) return undefined;
-    const channel = this.#deps.channels.channelOf(nodeId);
-    if (channel === undefined) {
-      this.#deps.channels.health.streamFailed(nodeId, nowMs);
-      void this.#refreshTopicsOf(nodeId);
-      return undefined;
-    }
-    const connection: ProduceConnection = new ProduceConnection(
-      this.#settings,
-      this.#env,
-      channel,
-      {
-        onResponse: (entries, responses) => this.#handleResponse(nodeId, entries, responses),
-        onWritable: () => this.wake(),
-        onLost: (unanswered, status) => {
-          if (this.#connections.get(nodeId) === connection) this.#lost(nodeId, unanswered, status);
-        },
-      },
+  #open(nodeId: number): ProduceConnection | NoStream {
+    const events: ProduceConnectionEvents = {
+      onResponse: (entries, responses) => this.#handleResponse(nodeId, entries, responses),
+      onWritable: this.wake,
+    };
+    return this.#streams.open(
+      nodeId,
+      (link) => new ProduceConnection(link, this.#settings, this.#env, events),
     );
-    this.#connections.set(nodeId, connection);
-    return connection;
   }
 
   /**
@@ -334,14 +288,8 @@ export class Sender {
     queue.refused(batch, { error, reaction, mayBeStored, retryAtMs: nowMs + waitMs });
   }
 
-  #lost(nodeId: number, unanswered: readonly ProduceEntry[], status: RpcStatus): void {
+  #lost({ nodeId, unanswered }: ProduceConnection, error: VarveError): void {
     const nowMs = this.#env.clock.monotonicMs();
-    const error = errorOfStatus(status, this.#deps.channels.streamName(nodeId));
-    const wasEstablished = this.#connections.get(nodeId)?.isWelcomed;
-    this.#connections.delete(nodeId);
-    // The backoff applies to the node. A partition that gets another leader continues at once.
-    this.#deps.channels.health.streamFailed(nodeId, nowMs, wasEstablished);
-    this.#deps.logger.info({ nodeId, code: error.code, reason: status.message }, 'stream lost');
     for (const { queue, batch } of unanswered) {
       void this.#deps.metadata.refresh(queue.topic, nodeId);
       const reaction = error.retriable ? 'refresh' : 'fail';
@@ -349,31 +297,9 @@ export class Sender {
     }
     // With no request in flight, a final error means that the broker refuses the stream itself.
     const isFinal = !error.retriable && unanswered.length === 0;
-    for (const queue of this.#deps.accumulator.active) {
-      if (this.#leaderOf(queue) === nodeId) this.#blame(queue, error, isFinal);
-    }
-    if (unanswered.length === 0) void this.#refreshTopicsOf(nodeId);
+    for (const queue of this.#ledBy(nodeId)) this.#blame(queue, error, isFinal);
+    // The node may be gone, and its partitions led by others.
+    if (unanswered.length === 0) void this.#deps.metadata.refreshAll(this.#ledBy(nodeId), nodeId);
     this.wake();
-  }
-
-  /** The node may be gone, and its partitions led by others. */
-  async #refreshTopicsOf(nodeId: number): Promise<void> {
-    const { accumulator, metadata } = this.#deps;
-    const led = [...accumulator.active].filter((queue) => this.#leaderOf(queue) === nodeId);
-    await Promise.all(led.map(({ topic }) => metadata.refresh(topic, nodeId)));
-  }
-
-  #wakeAt(atMs: number, nowMs: number): void {
-    // A timer that fires too early does no harm, and making one each turn would cost.
-    // An overdue one stays too: `#begun` has not looked at the queues that it was set for.
-    if (this.#timerAtMs <= atMs) return;
-    this.#timer?.cancel();
-    this.#timer = undefined;
-    this.#timerAtMs = atMs;
-    if (atMs === Number.POSITIVE_INFINITY) return;
-    this.#timer = this.#env.timers.after(Math.max(0, atMs - nowMs), () => {
-      this.#timerAtMs = Number.POSITIVE_INFINITY;
-      this.wake();
-    });
   }
 }

@@ -1,12 +1,12 @@
 import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import { BrokerStreams } from '../cluster/broker-streams.ts';
 import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';
 import type { VarveError } from '../errors.ts';
 import type { ClientLogger } from '../warnings.ts';
 import { Claims } from './claims.ts';
-import type { Delivery } from './delivery.ts';
-import { queueDirectoryOf } from './queue-directory.ts';
+import { type QueueDirectory, queueDirectoryOf } from './queue-directory.ts';
 import { type StreamOwner, WorkStream } from './work-stream.ts';
 
 export interface WorkerDeps {
@@ -24,20 +24,35 @@ export interface LeaderEvents extends Pick<StreamOwner, 'onJobs' | 'onLost' | 'o
 
 /** Keeps a stream to each broker that leads a partition of a queue. */
 export class LeaderStreams {
-  readonly streams: Set<WorkStream> = new Set();
+  readonly streams: BrokerStreams<WorkStream>;
   readonly claims: Claims;
-  readonly #deps: WorkerDeps;
+  readonly #directory: QueueDirectory;
   readonly #events: LeaderEvents;
-  readonly #workerId: string;
+  readonly #owner: StreamOwner;
   readonly #unwatch: () => void;
   #queue: Queue | undefined;
 
   constructor(name: string, deps: WorkerDeps, events: LeaderEvents) {
-    this.#deps = deps;
+    const { env, channels } = deps;
     this.#events = events;
-    this.#workerId = Buffer.from(deps.env.random.bytes(6)).toString('hex');
-    this.claims = new Claims(deps.env.clock, events);
-    this.#unwatch = queueDirectoryOf(deps.channels, deps.env).watch(name, {
+    this.#directory = queueDirectoryOf(channels, env);
+    this.claims = new Claims(env.clock, events);
+    this.streams = new BrokerStreams(env.clock, {
+      channels,
+      onLost: (_, error) => this.#onClosed(error),
+    });
+    this.#owner = {
+      ...events,
+      workerId: Buffer.from(env.random.bytes(6)).toString('hex'),
+      claims: this.claims,
+      random: env.random,
+      queue: () => this.#queue!,
+      onOrphans: (deliveries, why) => {
+        this.claims.addOrphans(deliveries, this.#queue!, why);
+        this.#directory.refreshSoon();
+      },
+    };
+    this.#unwatch = this.#directory.watch(name, {
       onDescribed: (queue) => this.#follow(queue),
       onOutage: (err) => deps.logger.warn({ err }, 'a worker reaches no broker, and keeps trying'),
       onFailed: (error) => this.#fail(error),
@@ -50,11 +65,17 @@ export class LeaderStreams {
     this.claims.end(why);
   }
 
+  /** Breaks the streams, as the death of a worker does. */
+  abandon(why: string): void {
+    this.stop(why);
+    for (const stream of this.streams.all) stream.abandon(why);
+  }
+
   #follow(queue: Queue): void {
     this.#queue = queue;
     this.#events.onDescribed?.(queue);
     for (const nodeId of queue.leaderIds) this.#open(nodeId);
-    for (const stream of this.streams) {
+    for (const stream of this.streams.all) {
       if (queue.leaderIds.includes(stream.nodeId)) continue;
       // Reclaim the jobs from the new leader now: a hung old leader would never report the change.
       this.claims.add(stream.deliveries, queue);
@@ -63,31 +84,13 @@ export class LeaderStreams {
   }
 
   #open(nodeId: number): void {
-    for (const stream of this.streams) if (stream.nodeId === nodeId) return;
-    const { channels } = this.#deps;
-    const channel = channels.channelOf(nodeId);
-    if (channel === undefined) return;
-    const owner: StreamOwner = {
-      ...this.#events,
-      workerId: this.#workerId,
-      claims: this.claims,
-      random: this.#deps.env.random,
-      queue: () => this.#queue!,
-      onOrphans: (deliveries, why) => this.#onOrphans(deliveries, why),
-      onClosed: (stream, error) => this.#onClosed(stream, error),
-    };
-    this.streams.add(new WorkStream({ nodeId, channel, name: channels.streamName(nodeId) }, owner));
-    this.#events.onChange();
+    if (this.streams.to(nodeId) !== undefined) return;
+    const stream = this.streams.open(nodeId, (link) => new WorkStream(link, this.#owner));
+    if (stream instanceof WorkStream) this.#events.onChange();
   }
 
-  #onOrphans(deliveries: readonly Delivery[], why: string): void {
-    this.claims.addOrphans(deliveries, this.#queue!, why);
-    queueDirectoryOf(this.#deps.channels, this.#deps.env).refreshSoon();
-  }
-
-  #onClosed(stream: WorkStream, error: VarveError): void {
-    this.streams.delete(stream);
-    queueDirectoryOf(this.#deps.channels, this.#deps.env).refreshSoon();
+  #onClosed(error: VarveError): void {
+    this.#directory.refreshSoon();
     // The next request tells whether the queue is really gone.
     if (!error.retriable && error.code !== 'UNKNOWN_QUEUE') this.#fail(error);
     this.#events.onChange();

@@ -8,10 +8,8 @@ import {
   type WorkRequest,
   type WorkResponse,
 } from '../../rpc/generated/varve/v1/queue.codec.ts';
-import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
-import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
-import { SilenceWatch } from '../cluster/silence.ts';
-import { errorOfStatus, type VarveError } from '../errors.ts';
+import { BrokerStream, type StreamLink } from '../cluster/broker-stream.ts';
+import type { VarveError } from '../errors.ts';
 import type { Claims } from './claims.ts';
 import { Delivery, type Holder, type Outcome } from './delivery.ts';
 import type { Source } from './share-capacity.ts';
@@ -48,20 +46,16 @@ export interface StreamOwner {
   onOrphans(deliveries: readonly Delivery[], why: string): void;
   /** There is something new to send. */
   onChange(): void;
-  onClosed(stream: WorkStream, error: VarveError): void;
 }
 
 /** The stream of a worker to one broker, with the jobs that came by it. */
-export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Source {
-  readonly nodeId: number;
+export class WorkStream extends BrokerStream<WorkRequest, WorkResponse> implements Holder, Source {
   /** The jobs for which the worker owes an outcome. */
   held = 0;
   backlog = 0;
   lastServed = 0;
   hasReturnedJob = false;
-  readonly #name: string;
   readonly #owner: StreamOwner;
-  readonly #stream: TypedStream<WorkRequest>;
   readonly #deliveries = new Map<number, Delivery>();
   readonly #unsent: Acknowledgement[] = [];
   #capacity = -1;
@@ -72,20 +66,19 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   #toldLockMs = 0;
   /** When the last heartbeat left, on the monotonic clock. */
   #heartbeatMs = Number.NEGATIVE_INFINITY;
-  /** Set while a heartbeat has no response. */
-  #silence: SilenceWatch | undefined;
+  #awaitsHeartbeat = false;
   /** How long the broker has had capacity and a backlog, and has sent no job in time. */
   #unservedMs = 0;
-  #state: 'open' | 'leaving' | 'closed' = 'open';
+  /** False once it leaves, or is closed. */
+  #isOpen = true;
 
-  constructor(
-    to: { readonly nodeId: number; readonly channel: Channel; readonly name: string },
-    owner: StreamOwner,
-  ) {
-    this.nodeId = to.nodeId;
-    this.#name = to.name;
+  constructor(link: StreamLink, owner: StreamOwner) {
+    super(link, workMethod);
     this.#owner = owner;
-    this.#stream = openStream(to.channel, workMethod, this);
+  }
+
+  get limitMs(): number | undefined {
+    return this.#awaitsHeartbeat ? this.#lockMs : undefined;
   }
 
   get deliveries(): Iterable<Delivery> {
@@ -98,7 +91,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   }
 
   get isSlow(): boolean {
-    return this.#unservedMs > SLOW_MS || this.#state !== 'open';
+    return this.#unservedMs > SLOW_MS || !this.#isOpen;
   }
 
   /** How long it needs no tick, while the worker has no job. */
@@ -120,15 +113,12 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
 
   /** Call it after `flush`. Only a request without acknowledgements is sure to be answered. */
   tick(ms: number, nowMs: number): void {
-    const lockMs = this.#lockMs;
     if (this.#awaitsBacklog) this.#unservedMs += ms;
-    const mayRetry = this.isSlow && this.#silence === undefined;
+    const mayRetry = this.isSlow && !this.#awaitsHeartbeat;
     if (mayRetry && this.#owner.random.uint32() % RETRY_SLOW_BROKER_MS < ms) this.#unservedMs = 0;
-    this.#silence?.tick(ms, nowMs, lockMs);
-    if (this.#silence?.exceeds(lockMs)) this.abandon(`the broker was silent for ${lockMs} ms`);
-    if (nowMs < this.#heartbeatMs + lockMs / HEARTBEATS_PER_LOCK) return;
+    if (nowMs < this.#heartbeatMs + this.#lockMs / HEARTBEATS_PER_LOCK) return;
     this.#heartbeatMs = nowMs;
-    this.#silence ??= new SilenceWatch();
+    this.#awaitsHeartbeat = true;
     this.#send(this.#capacity);
   }
 
@@ -136,17 +126,10 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
    * The broker takes back the jobs without an outcome, confirms the others, and ends the stream.
    */
   leave(): void {
-    if (this.#state !== 'open') return;
+    if (!this.#isOpen) return;
     this.#send(0);
-    this.#state = 'leaving';
-    this.#stream.end();
-  }
-
-  /** Breaks the stream. The broker then gives its jobs to others. */
-  abandon(message: string): void {
-    const status = { code: RpcCode.UNAVAILABLE, message };
-    this.#close(status, true);
-    this.#stream.fail(status);
+    this.#isOpen = false;
+    this.wire.end();
   }
 
   began(sequence: number): void {
@@ -167,16 +150,16 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   }
 
   onMessage({ jobs, confirmed, lost, reclaims, lockMs, backlog }: WorkResponse): void {
-    if (this.#state === 'closed') return;
     const owner = this.#owner;
-    this.#silence = undefined;
+    this.#awaitsHeartbeat = false;
+    this.silence.reset();
     if (lockMs > 0) this.#toldLockMs = lockMs;
     if (lockMs > 0 || backlog !== this.backlog) owner.onChange();
     // A broker whose jobs always come too late must not stay first in line for ever.
     if ((jobs.length > 0 && !this.hasReturnedJob) || backlog === 0) this.#unservedMs = 0;
     this.backlog = backlog;
     const queue = owner.queue();
-    const arrived = this.#state === 'open' ? jobs.map((job) => new Delivery(job, queue, this)) : [];
+    const arrived = this.#isOpen ? jobs.map((job) => new Delivery(job, queue, this)) : [];
     for (const delivery of arrived) this.#deliveries.set(delivery.id, delivery);
     this.held += arrived.length;
     if (reclaims.length > 0) this.#reclaim(reclaims);
@@ -192,17 +175,6 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
       owner.onOrphans(orphans, 'its partition has a new leader, or was reset');
   }
 
-  /** What the worker sends is bounded by the jobs that it holds. */
-  onDrain(): void {}
-
-  onEnd(): void {
-    // The close follows, and its status may tell of a refusal.
-  }
-
-  onClose(status: RpcStatus): void {
-    this.#close(status, false);
-  }
-
   get #awaitsBacklog(): boolean {
     return this.backlog > 0 && this.#capacity > this.held;
   }
@@ -211,21 +183,19 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     return this.#toldLockMs || this.#owner.queue().lockMs;
   }
 
-  #close(status: RpcStatus, isGivenUp: boolean): void {
-    if (this.#state === 'closed') return;
-    this.#state = 'closed';
-    const error = errorOfStatus(status, this.#name);
+  /** The broker gives the jobs of a stream that was abandoned to others. */
+  protected override onClose(error: VarveError, isAbandoned: boolean): void {
+    this.#isOpen = false;
     const left = this.#remove([...this.#deliveries.keys()]);
     // The broker says so when the worker was silent for too long.
-    const isLost = isGivenUp || error.code === 'REQUEST_TIMED_OUT';
+    const isLost = isAbandoned || error.code === 'REQUEST_TIMED_OUT';
     if (left.length > 0) this.#owner[isLost ? 'onLost' : 'onOrphans'](left, error.message);
-    this.#owner.onClosed(this, error);
   }
 
   #reclaim(reclaims: readonly Reclaim[]): void {
     const { claims } = this.#owner;
     // The broker takes the jobs back that a leaving worker is granted.
-    if (this.#state !== 'open') return;
+    if (!this.#isOpen) return;
     for (const { lockId, deliveryId } of reclaims) {
       if (deliveryId === 0) continue;
       const delivery = claims.granted(lockId);
@@ -248,8 +218,9 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     this.#owner.onChange();
   }
 
+  /** It never waits for a drain: what a worker sends is bounded by the jobs that it holds. */
   #send(capacity: number): void {
-    if (this.#state !== 'open') return;
+    if (!this.#isOpen) return;
     const { workerId, claims } = this.#owner;
     const isFirst = this.#capacity < 0;
     this.#capacity = Math.max(0, capacity);
@@ -257,7 +228,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     do {
       const hasNewClaims = this.#claimsVersion !== claims.version;
       this.#claimsVersion = claims.version;
-      this.#stream.send({
+      this.wire.send({
         queue: isFirst ? this.#owner.queue().name : '',
         workerId: isFirst ? workerId : '',
         version: isFirst ? WORK_VERSION : 0,

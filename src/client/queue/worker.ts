@@ -3,6 +3,7 @@ import type { SkipCondition, Timer } from '../../env/ports.ts';
 import { AcknowledgeType } from '../../rpc/generated/varve/v1/queue.codec.ts';
 import { closedError, VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
+import { onceATurn } from '../once-a-turn.ts';
 import { type Delivery, errorText } from './delivery.ts';
 import { LeaderStreams, type WorkerDeps } from './leader-streams.ts';
 import { Prefetch } from './prefetch.ts';
@@ -59,11 +60,11 @@ export class Worker {
   #maxSuspects: number | undefined;
   readonly #unwatch: (() => void) | undefined;
   readonly #unlisten: (() => void) | undefined;
+  readonly #flushSoon: () => void;
   #startedJobs = 0;
   #tick: Timer;
   #tickMs = TICK_MS;
   #ticks = 0;
-  #isFlushDue = false;
   #wake: (() => void) | undefined;
   #state: 'working' | 'finishing' | 'leaving' | 'closed' = 'working';
   #limit: Timer | undefined;
@@ -79,12 +80,13 @@ export class Worker {
     this.#timeoutMs = timeoutMs;
     this.#asksOneBroker = limits.asksOneBroker;
     this.#deps = deps;
+    this.#flushSoon = onceATurn(deps.env.timers, () => this.#flush());
     this.#prefetch = new Prefetch(deps.env.clock);
     this.#tick = deps.env.timers.after(TICK_MS, () => this.#onTick());
     this.#leaders = new LeaderStreams(queue, deps, {
       onJobs: (deliveries) => this.#onJobs(deliveries),
       onLost: (deliveries, why) => this.#onLost(deliveries, why),
-      onChange: () => this.#flushSoon(),
+      onChange: this.#flushSoon,
       onFailed: (error) => {
         this.failure ??= { error };
         this.close(0);
@@ -197,7 +199,7 @@ export class Worker {
   #outcomesStored(): SkipCondition {
     const { streams, claims } = this.#leaders;
     const unconfirmed = (): Delivery[] =>
-      [...streams, claims]
+      [...streams.all, claims]
         .flatMap(({ deliveries }) => [...deliveries])
         .filter(({ outcome, isEnded }) => outcome !== undefined && !isEnded);
     const awaited = new Set(unconfirmed());
@@ -261,15 +263,16 @@ export class Worker {
     }
     this.#ticks++;
     this.#flush();
-    for (const stream of streams) stream.tick(passedMs, this.#deps.env.clock.monotonicMs());
+    streams.tick(passedMs);
+    for (const stream of streams.all) stream.tick(passedMs, this.#deps.env.clock.monotonicMs());
   }
 
   /** A worker without jobs only sends heartbeats. */
   get #restMs(): number {
     const { streams, claims } = this.#leaders;
     const hasWork = this.#jobCount + this.#prefetch.jobs > 0 || this.#maxSuspects !== undefined;
-    if (hasWork || streams.size === 0 || !claims.isEmpty) return TICK_MS;
-    return Math.max(TICK_MS, Math.floor(Math.min(...Array.from(streams, ({ restMs }) => restMs))));
+    if (hasWork || streams.all.length === 0 || !claims.isEmpty) return TICK_MS;
+    return Math.max(TICK_MS, Math.floor(Math.min(...streams.all.map(({ restMs }) => restMs))));
   }
 
   #tickIn(ms: number): void {
@@ -315,22 +318,14 @@ export class Worker {
     if (isHeld) delivery.abort(closedError('queue'));
   }
 
-  /** Breaks the streams, as the death of a worker does. */
   #abandonStreams(): void {
-    this.#leaders.stop(CLOSED);
+    this.#leaders.abandon(CLOSED);
     this.#flushSoon();
-    for (const stream of this.#leaders.streams) stream.abandon(CLOSED);
-  }
-
-  #flushSoon(): void {
-    if (!this.#isFlushDue) this.#deps.env.timers.nextTurn(() => this.#flush());
-    this.#isFlushDue = true;
   }
 
   #flush(): void {
-    this.#isFlushDue = false;
     if (this.#state === 'closed') return;
-    const streams = [...this.#leaders.streams];
+    const streams = this.#leaders.streams.all;
     const free = this.#concurrency + this.#prefetch.jobs - this.#jobCount;
     const freeCapacity = this.#state === 'working' ? Math.max(0, free) : 0;
     const capacities = shareCapacity(streams, freeCapacity, this.#asksOneBroker);

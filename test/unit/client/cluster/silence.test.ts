@@ -99,7 +99,7 @@ const streams = [
   {
     kind: 'busy queue',
     ms: 35_000,
-    reaction: 'the broker was silent for 30000 ms',
+    reaction: 'no answer within 30000 ms',
     async open({ client, cluster, run, pass }) {
       await run(client.admin().createQueue('q', { topics: ['t'] }));
       await cluster.fill('t', 0, 1);
@@ -110,7 +110,7 @@ const streams = [
   {
     kind: 'quiet queue',
     ms: 62_000,
-    reaction: 'the broker was silent for 30000 ms',
+    reaction: 'no answer within 30000 ms',
     async open({ client, run, pass }) {
       await run(client.admin().createQueue('q', { topics: ['t'] }));
       void client.queue('q').run({}, () => {});
@@ -120,7 +120,7 @@ const streams = [
   {
     kind: 'group',
     ms: 8_000,
-    reaction: 'the coordinator does not answer',
+    reaction: 'no answer within 5000 ms',
     async open({ client, cluster, run }) {
       await cluster.fill('t', 0, 1);
       const consumer = client.consumer({ topics: ['t'], group: 'g', from: 'earliest' });

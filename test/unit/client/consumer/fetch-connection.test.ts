@@ -23,11 +23,10 @@ function setUp(totalBytes = 1000, readCommitted = false) {
     },
   } as unknown as Channel;
   const budget = new PrefetchBudget(totalBytes);
-  const settings = { readCommitted, budget };
-  const connection = new FetchConnection(1, settings, channel, {
-    onFetched: (_, { correlationId }) => fetched.push(correlationId),
-    onLost: () => lost++,
-  });
+  const connection = new FetchConnection(
+    { nodeId: 1, channel, name: '', watch() {}, onClosed: () => lost++ },
+    { readCommitted, budget, onFetched: (_, { correlationId }) => fetched.push(correlationId) },
+  );
   const position = (partition: number) => ({
     topic: 'orders',
     partition,

@@ -54,7 +54,11 @@ async function begin(sessionTimeoutMs) {
   coordinator = new Coordinator();
   told = [];
   const deps = {
-    channels: { callAny: async () => ({ nodeId: 1 }), channelOf: () => coordinator },
+    channels: {
+      callAny: async () => ({ nodeId: 1 }),
+      channelOf: () => coordinator,
+      streamName: () => 'stream',
+    },
     metadata: { refresh: async () => {} },
     logger: silentLogger,
   };

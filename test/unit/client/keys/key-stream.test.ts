@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import { APPENDS, KeyStream } from '../../../../src/client/keys/key-stream.ts';
 
+const linkTo = (channel) => ({ nodeId: 1, channel, name: '', onClosed() {} });
+
 test('a stream that the broker does not read lets go of the items whose calls have ended', () => {
   const turns = [];
   const env = { clock: { monotonicMs: () => 0 }, timers: { nextTurn: (work) => turns.push(work) } };
@@ -13,7 +15,7 @@ test('a stream that the broker does not read lets go of the items whose calls ha
     maxItems: 1,
     requestOf: (items) => items.map(({ topic }) => topic),
   };
-  const stream = new KeyStream(kind, env, { nodeId: 1, channel, name: '', maxMessageBytes: 1e6 });
+  const stream = new KeyStream(linkTo(channel), kind, env, 1e6);
   const send = (topic) => stream.send({ item: { topic }, bytes: 1_000, isInDoubt: false });
   send('first');
   send('awaited');
@@ -29,8 +31,7 @@ test('a stream that the broker does not read lets go of the items whose calls ha
 
 test('the messages of the broker count against silence only while a call waits', () => {
   const env = { clock: { monotonicMs: () => 0 }, timers: { nextTurn() {} } };
-  const to = { nodeId: 1, channel: { stream() {} }, name: '', maxMessageBytes: 1e6 };
-  const stream = new KeyStream(APPENDS, env, to);
+  const stream = new KeyStream(linkTo({ stream() {} }), APPENDS, env, 1e6);
   const isSilentAfterGreeting = () => {
     stream.silence.tick(3_000, 0, 2_000);
     stream.onMessage({ appends: [] });
@@ -48,8 +49,9 @@ test('an item whose call has ended counts until it is answered, left out or cut 
   const kind = { ...APPENDS, method: { path: '', request: { encode() {} } } };
   const channel = { stream: () => ({ send: () => true, fail() {} }) };
   const counts = [0];
-  const to = { nodeId: 1, channel, name: '', maxMessageBytes: 1e6 };
-  const stream = new KeyStream(kind, env, to, (growth) => counts.push(counts.at(-1) + growth));
+  const stream = new KeyStream(linkTo(channel), kind, env, 1e6, (growth) =>
+    counts.push(counts.at(-1) + growth),
+  );
   const send = (bytes) => stream.send({ item: {}, bytes, isInDoubt: false });
   const [answered, cutOff, awaited] = [send(100), send(20), send(500)];
   turns.pop()();
@@ -64,8 +66,8 @@ test('after refusals a stream sends as many items as the broker has taken, and s
   const [turns, sent] = [[], []];
   const env = { clock: { monotonicMs: () => 0 }, timers: { nextTurn: (work) => turns.push(work) } };
   const request = { encode: ({ appends }) => sent.push(...appends) };
-  const to = { nodeId: 1, channel: { stream: () => ({ send: () => true }) }, maxMessageBytes: 1e6 };
-  const stream = new KeyStream({ ...APPENDS, method: { path: '', request } }, env, to);
+  const link = linkTo({ stream: () => ({ send: () => true }) });
+  const stream = new KeyStream(link, { ...APPENDS, method: { path: '', request } }, env, 1e6);
   const sendMany = () => {
     for (let i = 0; i < 1_000; i++) stream.send({ item: {}, bytes: 1, isInDoubt: false });
     turns.pop()();

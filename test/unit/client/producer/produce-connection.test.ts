@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { BrokerStreams } from '../../../../src/client/cluster/broker-streams.ts';
+import { FenceWatch } from '../../../../src/client/cluster/fence-watch.ts';
 import { BatchMemory } from '../../../../src/client/producer/batch-memory.ts';
 import { PartitionQueue } from '../../../../src/client/producer/partition-queue.ts';
 import {
@@ -46,11 +48,19 @@ function setUp() {
     },
   } as unknown as Channel;
   const settings = { acks: 1 as const, maxInFlight: 3, requestTimeoutMs: 1000 };
-  const connection = new ProduceConnection(settings, env, channel, {
-    onResponse: (entries) => answered.push(entries),
-    onWritable: () => state.freeCapacity++,
-    onLost: (entries, status) => lost.push({ entries, status }),
+  const fenceWatch = new FenceWatch({ timers: env.timers, nodeIds: () => [1] });
+  const streams = new BrokerStreams<ProduceConnection>(env.clock, {
+    channels: { channelOf: () => channel, streamName: () => 'stream', fenceWatch },
+    onLost: ({ unanswered: entries }, _, status) => lost.push({ entries, status }),
   });
+  const connection = streams.open(
+    1,
+    (link) =>
+      new ProduceConnection(link, settings, env, {
+        onResponse: (entries) => answered.push(entries),
+        onWritable: () => state.freeCapacity++,
+      }),
+  ) as ProduceConnection;
   const queue = new PartitionQueue('orders', 0, queueSettings);
   const entry = (bytes = 10): ProduceEntry => {
     const place = { topic: 'orders', partition: 0, createdMs: 0, serial: 0 };
@@ -177,15 +187,19 @@ test('a broker that never speaks is given up, one that answers is not', async ()
   expect(lively.lost).toEqual([]);
 });
 
-test('the close waits for answers', async () => {
-  const { connection, entry, respond, state, events } = setUp();
+test('the close ends an idle stream in order, and waits for its end', async () => {
+  const { connection, respond, state, events, lost } = setUp();
   respond(0, 1000);
-  connection.send([entry()]);
   const closed = connection.close();
-  expect(connection.canSend(1, 1)).toBe(false);
-  expect(state.ended).toBe(false);
-  respond(1, 0, [stored]);
-  expect(state.ended).toBe(true);
+  expect([state.ended, lost]).toEqual([true, []]);
   events().onClose({ code: RpcCode.OK, message: '' });
   await closed;
+});
+
+test('the close does not wait for a broker that owes a response', async () => {
+  const { connection, entry, respond, state, scheduler, lost } = setUp();
+  respond(0, 1000);
+  connection.send([entry()]);
+  await scheduler.complete(connection.close());
+  expect([state.ended, lost[0]!.status.code]).toEqual([false, RpcCode.CANCELLED]);
 });

@@ -206,6 +206,17 @@ export function errorOfCall(error: unknown, call: FailedCall | string): unknown 
   });
 }
 
+/** Returns a failure of the cluster. A bug, or the reason of the signal, stays an exception. */
+export async function orError<T>(call: Promise<T>, signal?: AbortSignal): Promise<T | VarveError> {
+  try {
+    return await call;
+  } catch (error) {
+    signal?.throwIfAborted();
+    if (VarveError.is(error)) return error;
+    throw error;
+  }
+}
+
 export const closedError = (what: string): VarveError =>
   new VarveError('CLOSED', `the ${what} is closed`);
 

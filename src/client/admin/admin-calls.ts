@@ -6,8 +6,8 @@ import type { OffsetQuery, PartitionOffset } from '../api/admin-records.ts';
 import type { HiddenOption, TopicDescription } from '../api/admin-topics.ts';
 import type { CallOptions, Outcome } from '../api/calls.ts';
 import type { ClientEnv } from '../client-env.ts';
-import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
+import { ATTEMPT_TIMEOUT_MS, type BrokerChannels } from '../cluster/broker-channels.ts';
+import type { LeaderCalls, PartitionsMethod } from '../cluster/leader-calls.ts';
 import { argumentError, errorOfMessage } from '../errors.ts';
 import { onlyKnown, onlyKnownIfAny } from '../options.ts';
 import { Retry } from '../retry.ts';
@@ -59,17 +59,19 @@ export class AdminCalls {
   /** The first responses name the leaders. A briefly leaderless partition is retried. */
   callLeaders<
     Item extends TopicPartition,
-    Request,
     Response extends { readonly error?: ErrorMessage | undefined },
   >(
-    method: Method<Request, { readonly partitions: readonly Response[] }>,
+    method: PartitionsMethod<{ readonly partitions: readonly Item[] }, Response>,
     items: readonly Item[],
-    requestOf: (items: readonly Item[]) => Request,
     { timeoutMs = this.timeoutMs, signal }: CallOptions,
   ): Promise<Response[]> {
-    const isFinal = ({ error }: Response, { isLate }: Waited): boolean =>
-      isLate || error === undefined || !moving.has(error.name);
-    return this.leaders.call(method, items, requestOf, isFinal, { timeoutMs, signal });
+    return this.leaders.call(items, {
+      method,
+      requestOf: (partitions) => ({ partitions }),
+      isFinal: ({ error }, { isLate }) => isLate || error === undefined || !moving.has(error.name),
+      timeoutMs,
+      signal,
+    });
   }
 
   /**
@@ -110,13 +112,11 @@ export class AdminCalls {
     // When a broker hangs, another one can answer a read. A change is not repeated: it may be under
     // way.
     const isRead = /\/(Describe|Explain|Get|List)[A-Za-z]*$/.test(method.path);
-    const limits = isRead ? { attemptTimeoutMs: READ_ATTEMPT_MS } : {};
+    const limits = isRead ? { attemptTimeoutMs: ATTEMPT_TIMEOUT_MS } : {};
     return this.channels.callAny(method, request, { timeoutMs, signal, ...limits });
   }
 }
 
-/** Time limit per broker for a read that any broker can answer. */
-const READ_ATTEMPT_MS = 5_000;
 /** With less time than this, a repeated change might end with an unknown outcome. */
 const LAST_ATTEMPT_MS = 1_000;
 const putOff: ReadonlySet<string> = new Set<ErrorName>([

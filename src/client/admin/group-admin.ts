@@ -14,12 +14,8 @@ import type {
 import type { OffsetQuery, PartitionOffset } from '../api/admin-records.ts';
 import type { CallOptions, Outcome, ValidateOption } from '../api/calls.ts';
 import type { TopicChoice } from '../api/consumer.ts';
-import {
-  ATTEMPT_TIMEOUT_MS,
-  type CoordinatorCalls,
-  groupCoordinator,
-  moving,
-} from '../cluster/coordinator-calls.ts';
+import { ATTEMPT_TIMEOUT_MS } from '../cluster/broker-channels.ts';
+import { type CoordinatorCalls, groupCoordinator, moving } from '../cluster/coordinator-calls.ts';
 import { partsOf } from '../cluster/leader-calls.ts';
 import { parseTopicChoice, startPosition } from '../consumer/consumer-options.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';

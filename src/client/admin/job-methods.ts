@@ -7,6 +7,7 @@ import type { JobMethods, JobState, SteeredJobs, UnfinishedJob } from '../api/ad
 import type { QueueDescription } from '../api/admin-queues.ts';
 import type { TopicDescription } from '../api/admin-topics.ts';
 import type { CallOptions, Outcome } from '../api/calls.ts';
+import { ATTEMPT_TIMEOUT_MS } from '../cluster/broker-channels.ts';
 import { partsOf } from '../cluster/leader-calls.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { handedBytes, handedHeaders } from '../handed-bytes.ts';
@@ -21,7 +22,6 @@ const STATES = {
   retrying: 'JOB_STATE_RETRYING',
 } as const;
 const PAGE_BYTES = 1024 * 1024;
-const ATTEMPT_MS = 5_000;
 
 interface Place extends TopicPartition {
   readonly offset: number;
@@ -35,7 +35,10 @@ export function jobMethods(calls: AdminCalls, admin: Admin, queues: QueueAdmin):
   ): Promise<Out> {
     const { topic, partition } = request.place!;
     for (const retry = new Retry(calls.env, { timeoutMs, signal }); ; await retry.pause()) {
-      const limits = { timeoutMs: Math.min(retry.leftMs, ATTEMPT_MS), ...(signal && { signal }) };
+      const limits = {
+        timeoutMs: Math.min(retry.leftMs, ATTEMPT_TIMEOUT_MS),
+        ...(signal && { signal }),
+      };
       try {
         const { leaderId = -1 } =
           (await admin.describeTopic(topic, limits)).partitions[partition] ?? {};
@@ -145,7 +148,7 @@ export function jobMethods(calls: AdminCalls, admin: Admin, queues: QueueAdmin):
     async listWorkers(name, options = {}) {
       calls.check('listWorkers', options);
       const { leaderIds } = await queues.find(name, options);
-      const limits = { timeoutMs: options.timeoutMs ?? ATTEMPT_MS, signal: options.signal };
+      const limits = { timeoutMs: options.timeoutMs ?? ATTEMPT_TIMEOUT_MS, signal: options.signal };
       const outcomes = await Promise.allSettled(
         leaderIds.map((id) =>
           calls.channels.callNode(id, methods.listWorkers, { queue: name }, limits),

@@ -23,16 +23,17 @@ export function recordMethods(calls: AdminCalls): RecordMethods {
       const readCommitted = options.isolation === 'read_committed';
       const { timeoutMs = calls.timeoutMs, signal, confirmed } = options;
       const markers = new MarkerWait();
-      const responses = await calls.leaders.callSome(
-        adminMethods.listOffsets,
-        asked,
-        (some) => ({ partitions: some, readCommitted, confirmed }),
-        (response: OffsetAnswer, waited) =>
+      const responses = await calls.leaders.callSome(asked, {
+        method: adminMethods.listOffsets,
+        requestOf: (some) => ({ partitions: some, readCommitted, confirmed }),
+        isFinal: (response: OffsetAnswer, waited) =>
           response.error === undefined
             ? markers.isOver(response, waited)
             : !moving.has(response.error.name),
-        { timeoutMs, signal, asksAround: confirmed === true },
-      );
+        timeoutMs,
+        signal,
+        asksAround: confirmed === true,
+      });
       const [first] = responses;
       if (VarveError.is(first) && responses.every((response) => VarveError.is(response)))
         throw first;
@@ -65,12 +66,7 @@ export function recordMethods(calls: AdminCalls): RecordMethods {
       // Protobuf would encode a missing offset as 0, and nothing would be deleted.
       for (const { beforeOffset } of partitions)
         if (beforeOffset === undefined) wholeNumber('`beforeOffset`', beforeOffset, { min: -1 });
-      const responses = await calls.callLeaders(
-        adminMethods.deleteRecords,
-        partitions,
-        (some) => ({ partitions: some }),
-        options,
-      );
+      const responses = await calls.callLeaders(adminMethods.deleteRecords, partitions, options);
       return responses.map((one) => outcome(one, `${one.topic}-${one.partition}`));
     },
   };

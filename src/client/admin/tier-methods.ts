@@ -8,7 +8,7 @@ import type {
 import type { Admin } from '../api/admin.ts';
 import type { DamagedObject, TierMethods, TierStatus } from '../api/admin-tiers.ts';
 import { errorText } from '../error-text.ts';
-import { argumentError, VarveError } from '../errors.ts';
+import { argumentError, orError, VarveError } from '../errors.ts';
 import { topicName, wholeNumber } from '../options.ts';
 import type { AdminCalls } from './admin-calls.ts';
 import { BRIEFLY } from './briefly.ts';
@@ -23,24 +23,19 @@ export function tierMethods(calls: AdminCalls, admin: Admin): TierMethods {
       const { brokers } = await admin.describeCluster(options);
       calls.channels.learn(brokers);
       const failures: VarveError[] = [];
+      const limits = { ...BRIEFLY, ...options };
       const ask = async ({ nodeId }: { readonly nodeId: number }): Promise<Response> => {
-        try {
-          const limits = { ...BRIEFLY, ...options };
-          return {
-            nodeId,
-            ...(await calls.channels.callNode(
-              nodeId,
-              adminMethods.describeTiers,
-              { topics },
-              limits,
-            )),
-          };
-        } catch (error) {
-          if (!VarveError.is(error) || options.signal?.aborted) throw error;
-          failures.push(error);
-          const problem = `no answer: ${errorText(error)}`;
-          return { nodeId, hasUrl: false, url: '', problem, purgedTopics: 0, replicas: [] };
-        }
+        const asked = calls.channels.callNode(
+          nodeId,
+          adminMethods.describeTiers,
+          { topics },
+          limits,
+        );
+        const response = await orError(asked, limits.signal);
+        if (!VarveError.is(response)) return { nodeId, ...response };
+        failures.push(response);
+        const problem = `no answer: ${errorText(response)}`;
+        return { nodeId, hasUrl: false, url: '', problem, purgedTopics: 0, replicas: [] };
       };
       const responses = await Promise.all(brokers.map(ask));
       if (failures.length > 0 && failures.length === responses.length) throw failures[0];

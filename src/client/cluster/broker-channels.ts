@@ -34,12 +34,13 @@ export interface BrokerCallOptions {
 
 type AttemptOptions = Pick<BrokerCallOptions, 'timeoutMs' | 'attemptTimeoutMs' | 'signal'>;
 
+/** The usual `attemptTimeoutMs`. A broker that takes longer may hang, or have been replaced. */
+export const ATTEMPT_TIMEOUT_MS: number = 5_000;
 /** After this, a call asks whether its broker is fenced. */
 const SLOW_MS = 500;
 const WITNESS_TIMEOUT_MS = 1_000;
 /** A broker whose last response is older is probed before a call that could not leave it. */
 const IDLE_MS = 1_000;
-const PROBE_TIMEOUT_MS = 5_000;
 /** With less time left, an attempt would only blame a broker that had no chance to answer. */
 const MIN_ATTEMPT_MS = 5;
 /**
@@ -109,7 +110,8 @@ export class BrokerChannels {
 
   /** Fetches the brokers in service and stores their addresses. */
   async learnBrokers(options: BrokerCallOptions): Promise<readonly Broker[]> {
-    const { brokers } = await this.callAny(adminMethods.describeCluster, {}, options);
+    const limits = { attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, ...options };
+    const { brokers } = await this.callAny(adminMethods.describeCluster, {}, limits);
     this.learn(brokers);
     return brokers;
   }
@@ -327,7 +329,7 @@ export class BrokerChannels {
     channel: Pick<Channel, 'unary'>,
     options: AttemptOptions,
   ): Promise<void> {
-    const limits = { ...options, attemptTimeoutMs: PROBE_TIMEOUT_MS };
+    const limits = { ...options, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS };
     try {
       await this.#attempt(nodeId, channel, adminMethods.getCapabilities, {}, limits);
     } catch (error) {

@@ -8,11 +8,16 @@ import type { BrokerStream, StreamLink } from './broker-stream.ts';
 import type { ClusterMetadata } from './cluster-metadata.ts';
 import type { Watcher } from './fence-watch.ts';
 
-export interface StreamsOwner<Stream> {
+/** What producers, readers and key stores share with their client. */
+export interface ClusterDeps {
   readonly channels: BrokerChannels;
-  /** Needed if the streams have a `watchMs`. */
-  readonly metadata?: ClusterMetadata;
-  readonly logger?: ClientLogger;
+  readonly metadata: ClusterMetadata;
+  readonly logger: ClientLogger;
+}
+
+/** Only streams with a `watchMs` need `metadata`. */
+export interface StreamsOwner<Stream> extends Partial<ClusterDeps> {
+  readonly channels: BrokerChannels;
   /** A loss is logged, and starts the broker's backoff. For owners that have no pause of their own. */
   readonly backsOff?: boolean;
   /** Returns the partitions whose leaders to look up again; by default the awaited ones. */

@@ -6,7 +6,7 @@ import type { ClientEnv } from '../client-env.ts';
 import { closedError, errorOfMessage, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
 import { Retry } from '../retry.ts';
-import type { BrokerChannels } from './broker-channels.ts';
+import { ATTEMPT_TIMEOUT_MS, type BrokerChannels } from './broker-channels.ts';
 
 /** The leader of a partition, as far as this client knows; -1 if there is none. */
 export interface PartitionLeader {
@@ -65,8 +65,6 @@ const CONTRADICTIONS = { count: 5, ms: 5000 };
 export const REFUSAL_MS = 1000;
 /** A change is followed by several refreshes, as the broker that answers may lag. */
 const WATCH = { intervalMs: 1_000, refreshes: 3 };
-/** A broker that takes longer is skipped: any other can answer as well. */
-const ATTEMPT_TIMEOUT_MS = 5000;
 
 /**
  * Caches topics and their leaders. A topic is fetched on first use, and again when a broker's

@@ -1,12 +1,16 @@
 import type { TopicPartition } from '../../model/ids.ts';
 import type { Method } from '../../rpc/method.ts';
 import type { ClientEnv } from '../client-env.ts';
-import { VarveError } from '../errors.ts';
+import { orError, VarveError } from '../errors.ts';
 import { Retry } from '../retry.ts';
-import type { BrokerChannels } from './broker-channels.ts';
+import { ATTEMPT_TIMEOUT_MS, type BrokerChannels } from './broker-channels.ts';
 import type { ClusterMetadata } from './cluster-metadata.ts';
 
-export interface LeaderCallOptions {
+export interface LeaderCall<Item, Request, Response> {
+  readonly method: PartitionsMethod<Request, Response>;
+  requestOf(items: readonly Item[]): Request;
+  /** False to ask the current leader again. What it throws fails the call. */
+  isFinal(response: Response, waited: Waited): boolean;
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
   /** Refreshes the leaders from another broker after each attempt: the last may be cut off. */
@@ -20,7 +24,7 @@ export interface Waited {
   readonly isLate: boolean;
 }
 
-type PartitionsMethod<Request, Response> = Method<
+export type PartitionsMethod<Request, Response> = Method<
   Request,
   { readonly partitions: readonly Response[] }
 >;
@@ -33,9 +37,6 @@ export const partsOf = <T>(items: readonly T[]): T[][] =>
   Array.from({ length: Math.ceil(items.length / MAX_ITEMS) }, (_, part) =>
     items.slice(part * MAX_ITEMS, (part + 1) * MAX_ITEMS),
   );
-
-/** A node that takes longer may no longer lead, so the metadata is refreshed. */
-const ATTEMPT_TIMEOUT_MS = 5000;
 
 /** The leader of a new partition may hear of it later than the broker that has named it. */
 const LAG_MS = 2_000;
@@ -61,29 +62,20 @@ export class LeaderCalls {
     this.#metadata = metadata;
   }
 
-  /**
-   * Returns the responses in the order of `items`. A response that `isFinal` rejects is retried at
-   * the current leader. Fails like `callAny`, and with any error that `isFinal` throws.
-   */
+  /** Returns the responses in the order of `items`. Fails like `callAny`. */
   async call<Item extends TopicPartition, Request, Response extends object>(
-    method: PartitionsMethod<Request, Response>,
     items: readonly Item[],
-    requestOf: (items: readonly Item[]) => Request,
-    isFinal: (response: Response, waited: Waited) => boolean,
-    options: LeaderCallOptions,
+    call: LeaderCall<Item, Request, Response>,
   ): Promise<Response[]> {
-    return (await this.#call(method, items, requestOf, isFinal, options, false)) as Response[];
+    return (await this.#call(items, call, false)) as Response[];
   }
 
   /** Like `call`, but an item that its leader does not serve in time gets its last error. */
   async callSome<Item extends TopicPartition, Request, Response extends object>(
-    method: PartitionsMethod<Request, Response>,
     items: readonly Item[],
-    requestOf: (items: readonly Item[]) => Request,
-    isFinal: (response: Response, waited: Waited) => boolean,
-    options: LeaderCallOptions,
+    call: LeaderCall<Item, Request, Response>,
   ): Promise<(Response | VarveError)[]> {
-    const responses = await this.#call(method, items, requestOf, isFinal, options, true);
+    const responses = await this.#call(items, call, true);
     // Any broker could have answered for such an item, so the whole cluster is out of reach.
     const unled = items.findIndex((item) => this.#leaderOf(item) === undefined);
     if (unled >= 0 && responses.every((response) => VarveError.is(response)))
@@ -92,19 +84,16 @@ export class LeaderCalls {
   }
 
   async #call<Item extends TopicPartition, Request, Response extends object>(
-    method: PartitionsMethod<Request, Response>,
     items: readonly Item[],
-    requestOf: (items: readonly Item[]) => Request,
-    isFinal: (response: Response, waited: Waited) => boolean,
-    { timeoutMs, signal, asksAround }: LeaderCallOptions,
+    call: LeaderCall<Item, Request, Response>,
     someAreEnough: boolean,
   ): Promise<(Response | VarveError)[]> {
+    const { isFinal, timeoutMs, signal, asksAround } = call;
     const responses: (Response | VarveError)[] = [];
     let left = items.map((_, at) => at);
     for (const retry = new Retry(this.#env, { timeoutMs, signal }); ; await retry.pause()) {
-      const options = { timeoutMs: retry.leftMs, signal };
       const asked = left.map((at) => items[at]!);
-      const found = await this.#round(method, asked, requestOf, options);
+      const found = await this.#round(asked, { ...call, timeoutMs: retry.leftMs });
       const { waitedMs, isLast: isOver } = retry;
       const waited = { waitedMs, isLate: isOver && !someAreEnough };
       const again: number[] = [];
@@ -132,11 +121,11 @@ export class LeaderCalls {
    * Asks all leaders at once; an item has its response, or the failure of the call that it was in.
    */
   async #round<Item extends TopicPartition, Request, Response extends object>(
-    method: PartitionsMethod<Request, Response>,
     items: readonly Item[],
-    requestOf: (items: readonly Item[]) => Request,
-    options: LeaderCallOptions,
+    { method, requestOf, timeoutMs, signal }: LeaderCall<Item, Request, Response>,
   ): Promise<(Response | VarveError)[]> {
+    const limits = { timeoutMs, signal };
+    const atLeader = { ...limits, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS };
     const found: (Response | VarveError)[] = [];
     const byLeader = Map.groupBy(items.keys(), (at) => this.#leaderOf(items[at]!));
     const parts = [...byLeader].flatMap(([leaderId, places]) =>
@@ -144,30 +133,17 @@ export class LeaderCalls {
     );
     const calls = parts.map(async ([leaderId, places]) => {
       const request = requestOf(places.map((at) => items[at]!));
-      const response = await this.#one(method, leaderId, request, options);
+      const call =
+        leaderId === undefined
+          ? this.#channels.callAny(method, request, limits)
+          : this.#channels.callNode(leaderId, method, request, atLeader);
+      const response = await orError(call, signal);
       for (const [i, at] of places.entries()) {
         found[at] = VarveError.is(response) ? response : response.partitions[i]!;
       }
     });
     await Promise.all(calls);
     return found;
-  }
-
-  async #one<Request, Response>(
-    method: Method<Request, Response>,
-    leaderId: number | undefined,
-    request: Request,
-    options: LeaderCallOptions,
-  ): Promise<Response | VarveError> {
-    const limits = { ...options, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS };
-    try {
-      if (leaderId === undefined) return await this.#channels.callAny(method, request, options);
-      return await this.#channels.callNode(leaderId, method, request, limits);
-    } catch (error) {
-      options.signal?.throwIfAborted();
-      if (VarveError.is(error)) return error;
-      throw error;
-    }
   }
 
   /** `undefined` if the leader or its address is unknown. */

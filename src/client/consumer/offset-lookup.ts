@@ -199,10 +199,9 @@ export class OffsetLookup {
     isOver: (answer: OffsetAnswer, waited: Waited) => boolean = () => true,
   ): Promise<(OffsetAnswer | undefined)[]> {
     const unknown = new UnknownWait();
-    const responses = await this.#leaders[someAreEnough ? 'callSome' : 'call'](
-      adminMethods.listOffsets,
-      queries,
-      (some) => ({
+    const responses = await this.#leaders[someAreEnough ? 'callSome' : 'call'](queries, {
+      method: adminMethods.listOffsets,
+      requestOf: (some) => ({
         // A broker that lags behind may still lead an older topic of the same name.
         partitions: some.map((each) => ({
           ...each,
@@ -210,10 +209,11 @@ export class OffsetLookup {
         })),
         readCommitted,
       }),
-      (response: OffsetAnswer, waited: Waited) =>
+      isFinal: (response: OffsetAnswer, waited: Waited) =>
         this.#isAnswered(response, waited, unknown) && isOver(response, waited),
-      { timeoutMs, signal },
-    );
+      timeoutMs,
+      signal,
+    });
     return responses.map((response) =>
       VarveError.is(response) || response.error !== undefined ? undefined : response,
     );

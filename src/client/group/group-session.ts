@@ -17,6 +17,7 @@ import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import { BrokerStream, type StreamLink } from '../cluster/broker-stream.ts';
 import { BrokerStreams } from '../cluster/broker-streams.ts';
+import { groupCoordinator } from '../cluster/coordinator-calls.ts';
 import { closedError, errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
 import type { ClientLogger } from '../warnings.ts';
@@ -291,9 +292,8 @@ export class GroupSession {
         }
         this.#attempts++;
         const { channels } = this.#deps;
-        const request = { groupId: group };
         const options = { timeoutMs, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, signal };
-        const { nodeId } = await channels.callAny(groupMethods.findCoordinator, request, options);
+        const { nodeId } = await groupCoordinator(group).find(channels, options);
         if (signal.aborted) return;
         this.#openedMs = this.#env.clock.monotonicMs();
         const open = (link: StreamLink) => new JoinStream(link, this, sessionTimeoutMs / 2);
@@ -350,21 +350,19 @@ export class GroupSession {
   }
 
   #failed(error: unknown): void {
-    this.#rejectAll(error);
-    this.#end();
+    this.#end(error);
     this.#events.onFailed(error);
   }
 
   #rejectAll(error: unknown): void {
-    const asked = [...this.#unanswered.values()];
+    for (const { answered } of this.#unanswered.values()) answered.reject(error);
     this.#unanswered.clear();
-    for (const { answered } of asked) answered.reject(error);
   }
 
-  #end(): void {
+  #end(error: unknown = closedError('consumer')): void {
     this.#over.abort();
     this.#stopBeating();
-    this.#rejectAll(closedError('consumer'));
+    this.#rejectAll(error);
     for (const { wire } of this.#streams.release()) wire.end();
   }
 }

@@ -2,15 +2,13 @@ import { orAbort } from '../../env/abortable.ts';
 import type { Warning } from '../../model/client-warnings.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { ClientEnv } from '../client-env.ts';
-import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
+import type { ClusterDeps } from '../cluster/broker-streams.ts';
 import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';
 import { Deadline } from '../deadline.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { milliseconds } from '../options.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
 import { Slots } from '../slots.ts';
-import type { ClientLogger } from '../warnings.ts';
 import { firstTimes } from '../warnings.ts';
 import { AppendList } from './append-list.ts';
 import { KeyRouter } from './key-router.ts';
@@ -26,11 +24,8 @@ const MAX_TIMEOUT_MS = 300_000;
 /** How long `close` waits for snapshots. They only save time. */
 const LAST_SAVES_MS = 5_000;
 
-export interface KeyDeps {
+export interface KeyDeps extends ClusterDeps {
   readonly env: ClientEnv;
-  readonly channels: BrokerChannels;
-  readonly metadata: ClusterMetadata;
-  readonly logger: ClientLogger;
   readonly yielder: EventLoopYielder;
   readonly limits: ProducerLimits;
 }

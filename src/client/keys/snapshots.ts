@@ -6,6 +6,7 @@ import { adminMethods } from '../../rpc/api/services.ts';
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { SnapshotOptions } from '../api/entity.ts';
+import { ATTEMPT_TIMEOUT_MS } from '../cluster/broker-channels.ts';
 import { argumentError, errorOfMessage, VarveError } from '../errors.ts';
 import { onlyKnown, text, wholeNumber } from '../options.ts';
 import { Append } from './append.ts';
@@ -29,8 +30,6 @@ export interface Snapshot {
 
 /** Longer than it takes to learn that the table does not exist. */
 const LOAD_TIMEOUT_MS = 5_000;
-/** A broker that takes longer may be cut off from the controller, so the next one is asked. */
-const ATTEMPT_TIMEOUT_MS = 5_000;
 /** The entities of a store may save their snapshots of a key at the same time. */
 const SAVE_ATTEMPTS = 5;
 const MAX_NAME_LENGTH = 100;

@@ -3,15 +3,13 @@ import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
 import type { Scheduled } from '../api/producer.ts';
 import type { RecordMetadata } from '../api/records.ts';
 import type { ClientEnv } from '../client-env.ts';
-import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
+import type { ClusterDeps } from '../cluster/broker-streams.ts';
 import { closedError, type VarveError } from '../errors.ts';
 import { every } from '../every.ts';
 import { andThen } from '../is-promise.ts';
 import { KeyRouter } from '../keys/key-router.ts';
 import { observed, sendOf } from '../opentelemetry.ts';
 import { topicName } from '../options.ts';
-import type { ClientLogger } from '../warnings.ts';
 import { Admission, WHOLE_BATCH } from './admission.ts';
 import { DeduplicatedRecord, deduplicationIdOf } from './deduplicated-record.ts';
 import { ProducerBatch, type ProducerIdentity } from './producer-batch.ts';
@@ -43,10 +41,7 @@ export interface ProducerHost {
 }
 
 /** The dependencies that a producer shares with its client. */
-export interface ProducerDeps {
-  readonly channels: BrokerChannels;
-  readonly metadata: ClusterMetadata;
-  readonly logger: ClientLogger;
+export interface ProducerDeps extends ClusterDeps {
   readonly limits: ProducerLimits;
   readonly host?: ProducerHost;
   readonly onClosed: () => void;

@@ -2,13 +2,10 @@ import type { Clock, Random } from '../../env/ports.ts';
 import { producerId } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import { retryMs } from '../backoff.ts';
-import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import { ATTEMPT_TIMEOUT_MS, type BrokerChannels } from '../cluster/broker-channels.ts';
 import { REFUSAL_MS } from '../cluster/cluster-metadata.ts';
 import { errorOfCall, VarveError } from '../errors.ts';
 import type { ProducerIdentity } from './producer-batch.ts';
-
-/** A broker that is cut off from the controller may have no id left. Any other will do. */
-const ATTEMPT_TIMEOUT_MS = 5000;
 
 /** Gets the id under which an idempotent producer sends, when it first needs one. */
 export class ProducerIds {

@@ -2,13 +2,10 @@ import { Alarm } from '../../env/alarm.ts';
 import type { ProducedPartition } from '../../rpc/generated/varve/v1/log.codec.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
-import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import { BrokerStreams, type NoStream } from '../cluster/broker-streams.ts';
-import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
+import { BrokerStreams, type ClusterDeps, type NoStream } from '../cluster/broker-streams.ts';
 import { LeaderFinder } from '../cluster/leader-finder.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
 import { onceATurn } from '../once-a-turn.ts';
-import type { ClientLogger } from '../warnings.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import {
   ProduceConnection,
@@ -40,11 +37,8 @@ const overQuota = (): VarveError =>
     { retriable: true },
   );
 
-export interface SenderDeps {
-  readonly channels: BrokerChannels;
-  readonly metadata: ClusterMetadata;
+export interface SenderDeps extends ClusterDeps {
   readonly accumulator: RecordAccumulator;
-  readonly logger: ClientLogger;
   /** A scan has found no records. */
   readonly onEmpty: () => void;
 }

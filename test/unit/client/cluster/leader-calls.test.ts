@@ -23,16 +23,15 @@ async function setUp() {
     if (method === 'ListOffsets') asked.push(nodeId);
   };
   const ends = async (timeoutMs = 20_000, items = three): Promise<number[]> => {
-    const responses = await leaders.call(
-      adminMethods.listOffsets,
-      items,
-      (some) => ({
+    const responses = await leaders.call(items, {
+      method: adminMethods.listOffsets,
+      requestOf: (some) => ({
         partitions: some.map((each) => ({ ...each, latest: true })),
         readCommitted: false,
       }),
-      ({ error }: OffsetAnswer, { isLate }) => isLate || error === undefined,
-      { timeoutMs },
-    );
+      isFinal: ({ error }: OffsetAnswer, { isLate }) => isLate || error === undefined,
+      timeoutMs,
+    });
     return responses.map(({ error, offset }) => (error === undefined ? offset : -7));
   };
   return { ...world, metadata, asked, ends };

@@ -206,6 +206,13 @@ export function errorOfCall(error: unknown, call: FailedCall | string): unknown 
   });
 }
 
+/** For work in the background, whose bugs must reach the calls that wait for it. */
+export function asVarveError(error: unknown, subject: string): VarveError {
+  if (VarveError.is(error)) return error;
+  const text = error instanceof Error ? error.message : String(error);
+  return new VarveError('UNKNOWN_SERVER_ERROR', `${subject}: ${text}`, { cause: error });
+}
+
 /** Returns a failure of the cluster. A bug, or the reason of the signal, stays an exception. */
 export async function orError<T>(call: Promise<T>, signal?: AbortSignal): Promise<T | VarveError> {
   try {

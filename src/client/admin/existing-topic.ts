@@ -6,7 +6,7 @@ import type { Admin } from '../api/admin.ts';
 import type { ConfigEntry } from '../api/admin-configs.ts';
 import type { CreatedTopic, TopicDifference, TopicSpec } from '../api/admin-topics.ts';
 import type { Outcome } from '../api/calls.ts';
-import { VarveError } from '../errors.ts';
+import { orError, VarveError } from '../errors.ts';
 import type { ClientLogger } from '../warnings.ts';
 import { asText } from './admin-calls.ts';
 import { BRIEFLY, orNothing } from './briefly.ts';
@@ -122,10 +122,6 @@ export async function reconcile(
 }
 
 async function failureOf(call: Promise<Outcome<object>[]>): Promise<VarveError | undefined> {
-  try {
-    return (await call)[0]?.error;
-  } catch (error) {
-    if (VarveError.is(error)) return error;
-    throw error;
-  }
+  const outcomes = await orError(call);
+  return VarveError.is(outcomes) ? outcomes : outcomes[0]?.error;
 }

@@ -21,6 +21,7 @@ import { parseTopicChoice, startPosition } from '../consumer/consumer-options.ts
 import { errorOfMessage, VarveError } from '../errors.ts';
 import { text } from '../options.ts';
 import type { TopicQueries } from './admin-calls.ts';
+import { orNothing } from './briefly.ts';
 import { offsetsOf, placesOf } from './positions.ts';
 import { checkNoProjection, isAsProjection } from './projection-groups.ts';
 
@@ -226,16 +227,9 @@ export class GroupAdmin {
     options: CallOptions,
   ): Promise<(PartitionOffset | undefined)[]> {
     const { timeoutMs = this.#timeoutMs } = options;
-    try {
-      const ends = await this.#topics.listOffsets(queries, {
-        ...options,
-        timeoutMs: Math.min(timeoutMs, ATTEMPT_TIMEOUT_MS),
-      });
-      return ends.map((each) => (each.error === undefined ? each : undefined));
-    } catch (error) {
-      if (!VarveError.is(error)) throw error;
-      return [];
-    }
+    const limits = { ...options, timeoutMs: Math.min(timeoutMs, ATTEMPT_TIMEOUT_MS) };
+    const ends = await orNothing(this.#topics.listOffsets(queries, limits));
+    return ends?.map((each) => (each.error === undefined ? each : undefined)) ?? [];
   }
 
   /**

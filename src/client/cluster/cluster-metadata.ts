@@ -3,7 +3,7 @@ import type { TopicPartition } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { TopicDescription, TopicGrowth } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ClientEnv } from '../client-env.ts';
-import { closedError, errorOfMessage, VarveError } from '../errors.ts';
+import { asVarveError, closedError, errorOfMessage, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
 import { Retry } from '../retry.ts';
 import { ATTEMPT_TIMEOUT_MS, type BrokerChannels } from './broker-channels.ts';
@@ -271,7 +271,7 @@ export class ClusterMetadata {
       for (const topic of response.topics) this.#take(topic, askedMs);
     } catch (error) {
       if (signal.aborted) return names;
-      for (const name of names) this.#failed(name, asVarveError(error, name));
+      for (const name of names) this.#failed(name, asVarveError(error, `topic ${name}`));
     }
     this.#suspects.clear();
     for (const listener of this.#listeners) listener();
@@ -353,12 +353,6 @@ function describeError(topic: TopicDescription): VarveError {
     `topic ${JSON.stringify(topic.name)} does not exist in this cluster; create it, or check the name. "varve topic undelete" brings a deleted one back`,
     { retriable: true },
   );
-}
-
-function asVarveError(error: unknown, name: string): VarveError {
-  if (VarveError.is(error)) return error;
-  const text = error instanceof Error ? error.message : String(error);
-  return new VarveError('UNKNOWN_SERVER_ERROR', `topic ${name}: ${text}`, { cause: error });
 }
 
 function notLearned(name: string, timeoutMs: number): VarveError {

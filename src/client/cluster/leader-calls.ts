@@ -41,11 +41,8 @@ export const partsOf = <T>(items: readonly T[]): T[][] =>
 /** The leader of a new partition may hear of it later than the broker that has named it. */
 const LAG_MS = 2_000;
 
-const isUnknown = ({
-  error,
-}: {
-  readonly error?: { readonly name: string } | undefined;
-}): boolean => error?.name === 'UNKNOWN_TOPIC_OR_PARTITION';
+const isUnknown = (response: { readonly error?: { readonly name: string } | undefined }): boolean =>
+  response.error?.name === 'UNKNOWN_TOPIC_OR_PARTITION';
 
 /**
  * Calls that only partition leaders can answer. Each leader gets its own partitions, and any broker

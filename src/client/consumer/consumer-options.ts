@@ -46,10 +46,8 @@ export const SHOWING_RECORDS: object = { [showsRecords]: true };
 
 const MIB = 1024 * 1024;
 
-export const consumerOptionNames: { readonly [name in keyof Required<ConsumerOptions>]: true } = {
-  topics: true,
-  from: true,
-  until: true,
+/** The options that a member of a group passes on to its readers. */
+export const readingOptionNames = {
   key: true,
   value: true,
   prefetchBytes: true,
@@ -60,6 +58,13 @@ export const consumerOptionNames: { readonly [name in keyof Required<ConsumerOpt
   requestTimeoutMs: true,
   rack: true,
   signal: true,
+} as const;
+
+export const consumerOptionNames: { readonly [name in keyof Required<ConsumerOptions>]: true } = {
+  topics: true,
+  from: true,
+  until: true,
+  ...readingOptionNames,
   onUnreadable: true,
   decodeRetryMs: true,
 };

@@ -1,7 +1,11 @@
 import { types } from 'node:util';
 import type { GroupConsumerOptions } from '../api/group.ts';
 import type { Serialization } from '../api/serialization.ts';
-import { type ConsumerSettings, consumerSettings } from '../consumer/consumer-options.ts';
+import {
+  type ConsumerSettings,
+  consumerSettings,
+  readingOptionNames,
+} from '../consumer/consumer-options.ts';
 import { argumentError } from '../errors.ts';
 import {
   milliseconds,
@@ -28,24 +32,10 @@ export interface GroupSettings {
 /** Messages carry 32 bits. */
 const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
-/** Options that a consumer without a group has, too. */
-const shared = {
-  key: true,
-  value: true,
-  prefetchBytes: true,
-  isolation: true,
-  onOutOfRange: true,
-  checkCrcs: true,
-  maxDecompressedBytes: true,
-  requestTimeoutMs: true,
-  rack: true,
-  signal: true,
-} as const;
-
 export const groupOptionNames: {
   readonly [name in keyof Required<GroupConsumerOptions>]: boolean;
 } = {
-  ...shared,
+  ...readingOptionNames,
   group: true,
   topics: true,
   from: true,
@@ -87,7 +77,9 @@ export function groupSettings(
     if (options[name] !== undefined && typeof options[name] !== 'function')
       throw argumentError(`option \`${name}\` must be a function`);
   }
-  const others = Object.entries(options).filter(([name]) => Object.hasOwn(shared, name));
+  const others = Object.entries(options).filter(([name]) =>
+    Object.hasOwn(readingOptionNames, name),
+  );
   oneOf('from', from, ['earliest', 'latest']);
   // The partitions come from the group.
   const placeholder = { ...Object.fromEntries(others), from, topics: ['-'] };

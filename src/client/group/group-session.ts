@@ -14,13 +14,11 @@ import type {
 import type { RpcStatus } from '../../rpc/transport.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
-import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import { BrokerStream, type StreamLink } from '../cluster/broker-stream.ts';
-import { BrokerStreams } from '../cluster/broker-streams.ts';
+import { BrokerStreams, type ClusterDeps } from '../cluster/broker-streams.ts';
 import { groupCoordinator } from '../cluster/coordinator-calls.ts';
 import { closedError, errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
-import type { ClientLogger } from '../warnings.ts';
 import { partitionKey } from './member-state.ts';
 
 export interface GroupSessionSettings {
@@ -38,10 +36,7 @@ export interface GroupSessionSettings {
   readonly requestTimeoutMs: number;
 }
 
-export interface GroupSessionDeps {
-  readonly channels: BrokerChannels;
-  readonly logger: ClientLogger;
-}
+export type GroupSessionDeps = Omit<ClusterDeps, 'metadata'>;
 
 export interface GroupSessionEvents {
   /** The member's full new assignment. */

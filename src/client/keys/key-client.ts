@@ -61,7 +61,7 @@ export class KeyClient {
     this.warnOnce = (text, topic) => {
       if (isNew(`${topic} ${text}`)) deps.logger.warn({ topic }, text);
     };
-    this.router = new KeyRouter(deps.env, deps.channels, deps.metadata, deps.limits.maxBatchBytes);
+    this.router = new KeyRouter(deps.env, deps, deps.limits.maxBatchBytes);
   }
 
   get isClosed(): boolean {

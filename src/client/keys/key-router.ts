@@ -2,8 +2,7 @@ import type { Timer } from '../../env/ports.ts';
 import { KEYS_MOVED } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { ClientEnv } from '../client-env.ts';
-import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import { BrokerStreams } from '../cluster/broker-streams.ts';
+import { BrokerStreams, type ClusterDeps } from '../cluster/broker-streams.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
 import type { Deadline } from '../deadline.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
@@ -29,15 +28,10 @@ export class KeyRouter {
   readonly #maxMessageBytes: number;
   readonly #streams: BrokerStreams<KeyStream>;
 
-  constructor(
-    env: ClientEnv,
-    channels: BrokerChannels,
-    metadata: ClusterMetadata,
-    maxMessageBytes: number,
-  ) {
+  constructor(env: ClientEnv, deps: ClusterDeps, maxMessageBytes: number) {
     this.#env = env;
-    this.#streams = new BrokerStreams(env.clock, { channels, metadata });
-    this.#metadata = metadata;
+    this.#streams = new BrokerStreams(env.clock, deps);
+    this.#metadata = deps.metadata;
     this.#maxMessageBytes = maxMessageBytes;
   }
 

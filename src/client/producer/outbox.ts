@@ -76,7 +76,6 @@ export class Outbox {
     env: ClientEnv,
     deps: Omit<ProducerDeps, 'onClosed'>,
   ) {
-    const { channels, metadata, logger } = deps;
     const { maxBatchBytes } = deps.limits;
     const copies = new RecordCopies();
     const maxRecordBytes = Math.min(maxBatchBytes, settings.bufferBytes);
@@ -85,18 +84,18 @@ export class Outbox {
     const onEmpty = (): void => this.#noteIdle();
     const calls = new WaitingCalls(settings.deliveryTimeoutMs, env, onEmpty);
     const accumulator = new RecordAccumulator(settings, env);
-    this.#sender = new Sender(settings, env, { channels, metadata, accumulator, logger, onEmpty });
+    this.#sender = new Sender(settings, env, { ...deps, accumulator, onEmpty });
     this.#host = deps.host;
     this.#maxBatchBytes = maxBatchBytes;
     this.#parts = {
       env,
       settings,
-      metadata,
+      metadata: deps.metadata,
       calls,
       accumulator,
       copies,
       admission: new Admission(accumulator, this.#sender, calls),
-      router: new KeyRouter(env, channels, metadata, maxBatchBytes),
+      router: new KeyRouter(env, deps, maxBatchBytes),
       schedules: this.schedules,
       partitioner: settings.partitioner,
     };

@@ -4,7 +4,7 @@ import { adminMethods } from '../../rpc/api/services.ts';
 import { retryMs } from '../backoff.ts';
 import { ATTEMPT_TIMEOUT_MS, type BrokerChannels } from '../cluster/broker-channels.ts';
 import { REFUSAL_MS } from '../cluster/cluster-metadata.ts';
-import { errorOfCall, VarveError } from '../errors.ts';
+import { asVarveError, type VarveError } from '../errors.ts';
 import type { ProducerIdentity } from './producer-batch.ts';
 
 /** Gets the id under which an idempotent producer sends, when it first needs one. */
@@ -67,10 +67,7 @@ export class ProducerIds {
         this.#asked();
       },
       (cause: unknown) => {
-        const error = errorOfCall(cause, 'no producer id');
-        this.#error = VarveError.is(error)
-          ? error
-          : new VarveError('UNKNOWN_SERVER_ERROR', 'no producer id', { cause });
+        this.#error = asVarveError(cause, 'no producer id');
         const waitMs = retryMs(this.#attempts, this.#env.random);
         this.#attempts++;
         this.#askAtMs = this.#env.clock.monotonicMs() + waitMs;

@@ -1,18 +1,14 @@
 import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ClientEnv } from '../client-env.ts';
-import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import { BrokerStreams } from '../cluster/broker-streams.ts';
+import { BrokerStreams, type ClusterDeps } from '../cluster/broker-streams.ts';
 import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';
 import type { VarveError } from '../errors.ts';
-import type { ClientLogger } from '../warnings.ts';
 import { Claims } from './claims.ts';
 import { type QueueDirectory, queueDirectoryOf } from './queue-directory.ts';
 import { type StreamOwner, WorkStream } from './work-stream.ts';
 
-export interface WorkerDeps {
+export interface WorkerDeps extends Omit<ClusterDeps, 'metadata'> {
   readonly env: ClientEnv;
-  readonly channels: BrokerChannels;
-  readonly logger: ClientLogger;
   readonly yielder: EventLoopYielder;
 }
 

@@ -1,4 +1,5 @@
 import type { Timers } from '../../../env/ports.ts';
+import { onceATurn } from '../../once-a-turn.ts';
 
 /**
  * Lets `run` read far ahead only while its handlers really wait. Handlers that return at once gain
@@ -6,17 +7,18 @@ import type { Timers } from '../../../env/ports.ts';
  */
 export class ReadPacer {
   readonly #burst: number;
-  readonly #timers: Timers;
-  readonly #onOpen: () => void;
+  readonly #openSoon: () => void;
   /** The records that may be read before the next handler ends. */
   #left: number;
-  #isTurnDue = false;
   #isWaiting = false;
 
   constructor(concurrency: number, timers: Timers, onOpen: () => void) {
     this.#burst = this.#left = concurrency;
-    this.#timers = timers;
-    this.#onOpen = onOpen;
+    this.#openSoon = onceATurn(timers, () => {
+      if (!this.#isWaiting) return;
+      this.#left = Number.POSITIVE_INFINITY;
+      onOpen();
+    });
   }
 
   /** False if nothing was read. */
@@ -35,13 +37,6 @@ export class ReadPacer {
   /** `run` has nothing to do. If no handler ends in this turn of the event loop, it may read on. */
   idle(): void {
     this.#isWaiting = this.#left === 0;
-    if (!this.#isWaiting || this.#isTurnDue) return;
-    this.#isTurnDue = true;
-    this.#timers.nextTurn(() => {
-      this.#isTurnDue = false;
-      if (!this.#isWaiting) return;
-      this.#left = Number.POSITIVE_INFINITY;
-      this.#onOpen();
-    });
+    if (this.#isWaiting) this.#openSoon();
   }
 }

@@ -207,7 +207,9 @@ export class WorkerProgram {
     if (this.#random.chance(0.3) || this.#consumer.position(place) === undefined) return;
     this.#world.history.moved.add(partitionName(place));
     this.#pass(place, place.offset + 1);
-    await this.#consumer.seek({ ...place, offset: place.offset + 1 });
+    // A partition that was just lost still has a position, but refuses a seek.
+    const sought = this.#consumer.seek({ ...place, offset: place.offset + 1 });
+    await sought.catch((refusal: unknown) => this.#heard(refusal));
   }
 
   /** False to leave the loop. */

@@ -1,7 +1,8 @@
 import { filterOf, jobFilterOf } from '../client/admin/queue-spec.ts';
 import type { JobFilter, QueueSettings } from '../client/api/admin-queues.ts';
 import { mistake } from '../config/yaml-value.ts';
-import { deadLettersOf, faultOf } from '../controller/queues/queue-settings.ts';
+import { faultOf } from '../controller/queues/queue-settings.ts';
+import { deadLettersOf } from '../metadata/queues.ts';
 import { covers, unionOf } from '../model/queue-filter.ts';
 import {
   type ClusterState,

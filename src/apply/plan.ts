@@ -1,8 +1,7 @@
 import type { QueueSettings } from '../client/api/admin-queues.ts';
 import { mistake } from '../config/yaml-value.ts';
-import { deadLettersOf } from '../controller/queues/queue-settings.ts';
 import { collisionKey, collisionText } from '../metadata/image.ts';
-import { redriveTopicOf } from '../metadata/queues.ts';
+import { deadLettersOf, redriveTopicOf } from '../metadata/queues.ts';
 import { snapshotTableOf } from '../model/snapshot-table.ts';
 import { planAcls } from './plan-acls.ts';
 import { type PlannedQueue, planQueue, queueSteps } from './plan-queues.ts';

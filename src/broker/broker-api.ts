@@ -2,7 +2,7 @@ import type { Logins } from '../login/logins.ts';
 import type { Caller } from '../model/caller.ts';
 import type { RequestMemory } from '../rpc/memory/request-memory.ts';
 import type { AccessControl } from './access/access-control.ts';
-import type { BrokerServices } from './broker-services.ts';
+import type { FeatureContext, FeatureServices, FeatureUseCases } from './feature-services.ts';
 import type { RefusalLog } from './monitoring/refusal-log.ts';
 import { type AccessUseCases, accessUseCases } from './use-cases/access.ts';
 import { type BackupUseCases, backupUseCases } from './use-cases/backup.ts';
@@ -22,7 +22,7 @@ import { type ShareUseCases, shareUseCases } from './use-cases/share-groups.ts';
 import { type TierUseCases, tierUseCases } from './use-cases/tiers.ts';
 import { type TopicUseCases, topicUseCases } from './use-cases/topics.ts';
 import { type TransactionUseCases, transactionUseCases } from './use-cases/transactions.ts';
-import { authorizing, type UseCaseTable } from './use-cases/use-case.ts';
+import { authorizing } from './use-cases/use-case.ts';
 
 /** Everything that a client can ask of a broker. */
 export interface UseCases
@@ -46,7 +46,7 @@ export interface UseCases
     ClusterUseCases {}
 
 /** The one table of all use cases, each with the rights that it needs. */
-export const useCaseTable: UseCaseTable<UseCases> = {
+export const useCaseTable: FeatureUseCases<UseCases> = {
   ...recordUseCases,
   ...keyUseCases,
   ...topicUseCases,
@@ -86,9 +86,9 @@ export interface BrokerApi {
   reportUnexpected(what: string, err: unknown): void;
 }
 
-const useCasesIn = authorizing(useCaseTable);
+const useCasesIn = authorizing<UseCases, FeatureContext>(useCaseTable);
 
-export const brokerApi = (services: BrokerServices): BrokerApi => ({
+export const brokerApi = (services: FeatureServices): BrokerApi => ({
   as: (caller) => useCasesIn({ ...services, caller }),
   logins: services.logins,
   quotas: services.access,

@@ -7,6 +7,7 @@ import {
   topicState,
 } from '../metadata/image.ts';
 import type { MetadataRecord, PartitionRecord } from '../metadata/metadata-records.ts';
+import type { QueueImage } from '../metadata/queues.ts';
 import { NO_NODES } from '../metadata/record-fields.ts';
 import { firstLeaderEpoch } from '../metadata/recovery-gaps.ts';
 import { markRecords } from '../metadata/repair.ts';
@@ -28,6 +29,26 @@ export interface DecisionContext {
   readonly configRules: TopicConfigRules;
   /** The voters of the metadata quorum. Some may not have registered as brokers yet. */
   readonly voters: readonly NodeId[];
+  readonly features: ControllerFeatures;
+}
+
+/** All that the controller asks of the features. `server/wiring/` supplies it. */
+export interface ControllerFeatures {
+  /** Adds what must be in the same entry as a change, whichever request has brought that about. */
+  followChange(plan: ChangePlan, before: MetadataImage, context: DecisionContext): void;
+  /**
+   * Changes a queue with the settings of its group.
+   *
+   * @throws ApiError
+   */
+  followGroupSettings(
+    plan: ChangePlan,
+    queue: QueueImage,
+    changed: ReadonlyMap<string, string | null>,
+    context: DecisionContext,
+  ): void;
+  /** Adds what the metadata of an older level lack. */
+  migrate(plan: ChangePlan, fromLevel: number, policy?: ControllerConfig['access']): void;
 }
 
 /** What only the active controller knows of the brokers. */

@@ -4,9 +4,9 @@ import { EPOCH_GAP, PRODUCER_ID_GAP } from '../metadata/recovery-gaps.ts';
 import { cancelOwedVotes } from '../metadata/repair.ts';
 import { leaderEpoch, type NodeId, producerId } from '../model/ids.ts';
 import { fenceBrokers } from './brokers/fence-brokers.ts';
-import { ChangePlan } from './change-plan.ts';
-import { raise } from './migration/raise.ts';
+import { ChangePlan, type ControllerFeatures } from './change-plan.ts';
 import { resignLeaderships } from './partitions/partition-changes.ts';
+import { raise } from './raise.ts';
 import { repairSettings } from './repair/repair-config.ts';
 
 /**
@@ -14,6 +14,7 @@ import { repairSettings } from './repair/repair-config.ts';
  * brokers are fenced. A partition that the survivor does not have in full waits for one that does.
  */
 export function recoverImage(
+  features: ControllerFeatures,
   image: MetadataImage,
   survivor: NodeId,
   position: number,
@@ -27,7 +28,7 @@ export function recoverImage(
   plan.addWithoutLimit(resignLeaderships(image, new Set(others), () => true));
   plan.addWithoutLimit(fenceBrokers(plan.image, others).records);
   plan.addWithoutLimit([...skipNumbers(plan.image)]);
-  raise(plan);
+  raise(plan, features);
   // The recovered metadata may be old, and most nodes look gone.
   plan.addWithoutLimit([
     { type: 'broker-config', nodeId: null, key: repairSettings.repairMode.key, value: 'off' },

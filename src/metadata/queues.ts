@@ -78,3 +78,5 @@ export function startIn(
     );
   return startIndexes.get(starts)!.get(`${topicId}/${partition}`);
 }
+
+export const deadLettersOf = (queue: string): string => `${queue}.dead-letters`;

@@ -1,4 +1,3 @@
-import type { Broker } from '../broker/broker.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import { fencedBrokers } from '../metadata/image.ts';
 import { countAilments, countLagging, countMoving } from '../metadata/partition-health.ts';
@@ -6,6 +5,7 @@ import { ailments } from '../model/ailments.ts';
 import type { RaftStorage } from '../quorum/storage/raft-storage.ts';
 import { type Metrics, readGauge, readGauges } from '../telemetry/metrics.ts';
 import { SERVER_VERSION } from './version.ts';
+import type { NodeBroker } from './wiring/node-broker.ts';
 
 export interface MeteredNode {
   readonly nodeId: number;
@@ -39,7 +39,7 @@ export function registerQuorumMetrics(
 }
 
 /** Gauges of a broker that has come into service. */
-export function registerBrokerMetrics(metrics: Metrics, broker: Broker): void {
+export function registerBrokerMetrics(metrics: Metrics, broker: NodeBroker): void {
   const gauge = readGauge.bind(null, metrics);
   gauge('varve_broker_topics', 'Topics of the cluster.', () => broker.image.topicIds.size);
   gauge('varve_broker_leader_partitions', 'Partitions that it leads.', () => broker.leaderCount);

@@ -1,5 +1,4 @@
 import { accessSettings } from '../access/access-config.ts';
-import { Broker } from '../broker/broker.ts';
 import { brokerSettings } from '../broker/broker-config.ts';
 import { groupSettings } from '../broker/groups/group-config.ts';
 import { registerStateMetrics } from '../broker/monitoring/state-memory.ts';
@@ -56,6 +55,7 @@ import { describeLog } from './storage/describe-log.ts';
 import { checkMetadataAge } from './storage/metadata-age.ts';
 import { openBucket } from './storage/remote-store.ts';
 import { whyReplicasDoNotFit } from './storage/replica-room.ts';
+import { NodeBroker } from './wiring/node-broker.ts';
 
 export interface ServerOptions {
   /** The folder for all data of the node, as an absolute path. It is made if it is missing. */
@@ -108,7 +108,7 @@ export class Server {
   readonly #pauses: PauseWatch;
   readonly #clusterSettings: ClusterSettings;
   #data: DataDirectory | undefined;
-  #broker: Broker | undefined;
+  #broker: NodeBroker | undefined;
   /** Why the node is not ready; empty when it is. */
   #notReady: readonly string[] = ['starting'];
   #recovery: RecoveryState | undefined;
@@ -241,7 +241,7 @@ export class Server {
   }
 
   /** For simulations, which have no sockets for a Kafka listener. */
-  get broker(): Broker | undefined {
+  get broker(): NodeBroker | undefined {
     return this.#broker;
   }
 
@@ -337,7 +337,7 @@ export class Server {
     this.#recovery = undefined;
     this.#throwIfEnding();
     checkMetadataAge(image, logs.logs());
-    this.#broker = new Broker(
+    this.#broker = new NodeBroker(
       {
         config: parseSettings(brokerSettings, options.settings),
         nodeId: nodeId(config.nodeId),

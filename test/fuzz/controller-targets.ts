@@ -1,7 +1,7 @@
-import { controllerMethods } from '../../src/controller/api/controller-service.ts';
 import { brokerEpoch, nodeId, topicId } from '../../src/model/ids.ts';
 import { refuse } from '../../src/model/refusal.ts';
 import type { MessageCodec } from '../../src/rpc/method.ts';
+import { controllerMethods } from '../../src/server/wiring/controller-service.ts';
 import { messageTarget } from './message-targets.ts';
 import type { Target } from './target.ts';
 

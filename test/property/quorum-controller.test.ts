@@ -4,6 +4,7 @@ import type { Env } from '../../src/env/ports.ts';
 import { topicByName } from '../../src/metadata/image.ts';
 import { NO_BROKER_EPOCH, nodeId } from '../../src/model/ids.ts';
 import { MetadataQuorum, NO_PEERS } from '../../src/quorum/metadata-quorum.ts';
+import { controllerFeatures } from '../../src/server/wiring/controller-features.ts';
 import { silentLogger } from '../../src/telemetry/logger.ts';
 import { simulatedEnv } from '../simulation/env/simulated-env.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
@@ -47,7 +48,9 @@ async function live(env: Env, random: SimulatedRandom, told: Told, life: number)
     balanceIntervalMs: 10_000,
   };
   const identity = { clusterId: 'c', directoryId: 'd' };
-  const controller = asked(new Controller(config, random, quorum, identity, {}));
+  const controller = asked(
+    new Controller(controllerFeatures, config, random, quorum, identity, {}),
+  );
   const self = { id: nodeId(1), directoryId: 'd' };
   if (!quorum.isBegun) await quorum.begin({ voters: [self], learners: [] });
   quorum.start(self, NO_PEERS, controller.replica);

@@ -14,6 +14,7 @@ import { nodeId, type Offset, offset, producerId } from '../../src/model/ids.ts'
 import { BatchView } from '../../src/records/batch-view.ts';
 import { DataDirectory } from '../../src/server/storage/data-directory.ts';
 import { checkMetadataAge } from '../../src/server/storage/metadata-age.ts';
+import { controllerFeatures } from '../../src/server/wiring/controller-features.ts';
 import { type LogFields, type Logger, silentLogger } from '../../src/telemetry/logger.ts';
 import { PrometheusMetrics } from '../../src/telemetry/prometheus-metrics.ts';
 import { type AskedController, asked } from '../support/asked-controller.ts';
@@ -121,7 +122,7 @@ export class Node {
     const { quorum, identity } = this.data;
     const config = parseSettings(controllerSettings, settings);
     const controller = asked(
-      new Controller(config, env.random, quorum, identity, topicLogSettings),
+      new Controller(controllerFeatures, config, env.random, quorum, identity, topicLogSettings),
     );
     this.controller = controller;
     await this.data.leadAlone(controller.replica);

@@ -1,7 +1,7 @@
 import type { ControllerApi } from '../../src/controller/api/controller-api.ts';
-import { localController } from '../../src/controller/api/forwarding-controller.ts';
 import type { Controller } from '../../src/controller/controller.ts';
 import type { QuorumAdmin } from '../../src/controller/quorum-admin.ts';
+import { localController } from '../../src/server/wiring/forwarding-controller.ts';
 
 /** For a controller alone, of which no member leaves. */
 const NO_QUORUM = { hasLeft: () => undefined } as unknown as QuorumAdmin;

@@ -1,6 +1,4 @@
 import type { ControllerApi } from '../../src/controller/api/controller-api.ts';
-import { serveController } from '../../src/controller/api/controller-service.ts';
-import { forwardingController } from '../../src/controller/api/forwarding-controller.ts';
 import { Controller } from '../../src/controller/controller.ts';
 import { QuorumAdmin } from '../../src/controller/quorum-admin.ts';
 import { type NodeId, nodeId } from '../../src/model/ids.ts';
@@ -9,6 +7,9 @@ import type { Member } from '../../src/raft/configuration.ts';
 import type { RaftMessage } from '../../src/raft/messages.ts';
 import { HandlerTable } from '../../src/rpc/method.ts';
 import { type CallOptions, type Channel, RpcCode, RpcError } from '../../src/rpc/transport.ts';
+import { controllerFeatures } from '../../src/server/wiring/controller-features.ts';
+import { serveController } from '../../src/server/wiring/controller-service.ts';
+import { forwardingController } from '../../src/server/wiring/forwarding-controller.ts';
 import { Scheduler } from '../simulation/env/scheduler.ts';
 import { SimulatedMachine } from '../simulation/env/simulated-env.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
@@ -150,7 +151,9 @@ export class ControllerCluster {
       await quorum.begin(isVoter ? { voters: this.#voters, learners: [] } : null);
     }
     const identity = { clusterId: 'c', directoryId: member.directoryId };
-    const controller = asked(new Controller(config, env.random, quorum, identity, {}));
+    const controller = asked(
+      new Controller(controllerFeatures, config, env.random, quorum, identity, {}),
+    );
     const { replica } = controller;
     const admin = new QuorumAdmin(member.id, quorum, env.timers);
     const end = this.#network.endOf(incarnation, (path) => this.calls.push(path));

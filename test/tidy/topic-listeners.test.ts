@@ -19,7 +19,7 @@ const EVENTS = {
 
 const files = filesUnder('src', ['.ts', '.md']);
 const textOf = (name: string) => files.find(({ path }) => path === `src/broker/${name}`)!.text;
-const services = textOf('broker-services.ts');
+const services = files.find(({ path }) => path === 'src/server/wiring/node-broker.ts')!.text;
 const listeners = /new TopicListeners\(\s*\[([^\]]+)\]/
   .exec(services)![1]
   .match(/\w+/g)!

@@ -7,7 +7,7 @@ import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type { CutService } from '../../rpc/generated/varve/internal/v1/cut.ts';
 import type { LedPartition, TakeCutRequest } from '../../rpc/generated/varve/v1/backup.ts';
 import { cutPeerMethods, type PeerDeps, Peers } from '../peers/peer-services.ts';
-import type { CommitHold } from './commit-hold.ts';
+import type { CommitHold } from '../transactions/commit-hold.ts';
 import { ledPartition, type NotedEnd, type NotedEnds, noteEnd } from './read-partitions.ts';
 
 /** A broker that dies while it drives a cut holds no producer up for longer. */

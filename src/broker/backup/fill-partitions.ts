@@ -19,7 +19,7 @@ import type {
   RestoreBatchesResponse,
   RestoreJobsRequest,
 } from '../../rpc/generated/varve/v1/backup.ts';
-import type { BrokerServices } from '../broker-services.ts';
+import type { FeatureServices } from '../feature-services.ts';
 import { mustAwaitUploads } from './upload-wait.ts';
 
 const COMMIT_TIMEOUT_MS = 20_000;
@@ -32,7 +32,7 @@ const COMMIT_TIMEOUT_MS = 20_000;
  * @throws ApiError here and below
  */
 export async function restoreBatches(
-  services: BrokerServices,
+  services: FeatureServices,
   { place, batches, unchecked, startOffset, arrivals }: RestoreBatchesRequest,
 ): Promise<RestoreBatchesResponse> {
   const { replicas, clock } = services;
@@ -85,7 +85,7 @@ function append(partition: Partition, bytes: Uint8Array, isUnchecked: boolean): 
 
 /** No leader loads the jobs of a topic while it is restored, so this is the only writer. */
 export async function restoreJobs(
-  { replicas: { image }, queues }: BrokerServices,
+  { replicas: { image }, queues }: FeatureServices,
   { queue, topicId, partition, nextOffset, chunks }: RestoreJobsRequest,
 ): Promise<void> {
   runningRestore(image, topicId, partition);

@@ -1,5 +1,5 @@
 import type { Partition } from '../../replication/partition.ts';
-import type { BrokerServices } from '../broker-services.ts';
+import type { FeatureServices } from '../feature-services.ts';
 
 /** Enough to keep the uploads busy. It also protects the followers, whose space is unknown here. */
 const MAX_BACKLOG_BYTES = 256 * 1024 * 1024;
@@ -9,7 +9,7 @@ const MAX_BACKLOG_BYTES = 256 * 1024 * 1024;
  * disk that fills purges deleted topics and refuses all producers.
  */
 export async function mustAwaitUploads(
-  { tiers, logs, replicas, remoteStore }: BrokerServices,
+  { tiers, logs, replicas, remoteStore }: FeatureServices,
   partition: Partition,
 ): Promise<boolean> {
   if (remoteStore === undefined || !uploads(partition)) return false;

@@ -1,7 +1,7 @@
-import { deadLettersOf } from '../../controller/queues/queue-settings.ts';
-import { QUEUE_SETTINGS, shareSettings } from '../../controller/queues/share-settings.ts';
 import { ownGroupSettings } from '../../controller/settings/alter-group-configs.ts';
+import { QUEUE_SETTINGS, shareSettings } from '../../controller/settings/share-settings.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
+import { deadLettersOf } from '../../metadata/queues.ts';
 import { type ConfigEntry, type ConfigSource, configTypeOf } from '../configs/config-entry.ts';
 
 export type GroupConfigSource = ConfigSource | 'group';

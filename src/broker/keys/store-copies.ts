@@ -16,8 +16,8 @@ import type {
   ReadStoreResponse,
   StorePartition,
 } from '../../rpc/generated/varve/v1/copy.ts';
-import type { BrokerServices } from '../broker-services.ts';
 import type { KeyedRecord } from '../erasures/erasures.ts';
+import type { FeatureServices } from '../feature-services.ts';
 import { ITEM_OVERHEAD_BYTES } from '../produce/produce.ts';
 import { KeyedPartition } from './keyed-partition.ts';
 import { findMisplacedKey } from './misplaced-keys.ts';
@@ -29,7 +29,7 @@ const MAX_FIRST_OFFSET = 2 ** 46;
 const MAX_GAP = 2 ** 31 - 1;
 
 /** @throws ApiError here and in all functions below */
-function storeAt(services: BrokerServices, place: StorePartition | undefined): KeyedPartition {
+function storeAt(services: FeatureServices, place: StorePartition | undefined): KeyedPartition {
   if (place === undefined)
     throw new ApiError(Errors.INVALID_REQUEST, 'the request names no partition');
   const keyed = new KeyedPartition(services, { ...place, mayBeIncomplete: true }, [], TIMEOUT_MS);
@@ -43,7 +43,7 @@ function storeAt(services: BrokerServices, place: StorePartition | undefined): K
  * this one is confirmed. A later one is elected after the closing, so it knows of it.
  */
 export async function findStoreEnd(
-  services: BrokerServices,
+  services: FeatureServices,
   place: StorePartition | undefined,
   signal: AbortSignal,
 ): Promise<FindStoreEndResponse> {
@@ -66,7 +66,7 @@ async function committedEnd(keyed: KeyedPartition): Promise<Offset> {
 }
 
 export async function readStore(
-  services: BrokerServices,
+  services: FeatureServices,
   { place, fromOffset }: ReadStoreRequest,
 ): Promise<ReadStoreResponse> {
   if (fromOffset < 0) throw new ApiError(Errors.INVALID_REQUEST, `${fromOffset} is not an offset`);
@@ -95,7 +95,7 @@ export async function readStore(
 }
 
 export async function fillStore(
-  services: BrokerServices,
+  services: FeatureServices,
   request: FillStoreRequest,
 ): Promise<FillStoreResponse> {
   const keyed = storeAt(services, request.place);
@@ -112,7 +112,7 @@ export async function fillStore(
 }
 
 function append(
-  { replicas, partitionMeters }: BrokerServices,
+  { replicas, partitionMeters }: FeatureServices,
   partition: Partition,
   { source, firstOffset, batches: bytes }: FillStoreRequest,
 ): void {

@@ -4,7 +4,6 @@ import { Errors } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import { countRecords } from '../../records/batch-view.ts';
 import type { Counter, Family, Histogram, Metrics } from '../../telemetry/metrics.ts';
-import type { AppendResult } from '../keys/append-to-keys.ts';
 import type { ProduceItem, ProduceResult } from '../produce/produce.ts';
 import type { PartitionMeters } from './partition-meters.ts';
 
@@ -53,7 +52,13 @@ export class BrokerMeters {
       .labels();
   }
 
-  keyAppended({ conflicts, duplicate }: AppendResult): void {
+  keyAppended({
+    conflicts,
+    duplicate,
+  }: {
+    readonly conflicts: readonly unknown[];
+    readonly duplicate: boolean;
+  }): void {
     const outcome = conflicts.length > 0 ? 'conflict' : duplicate ? 'duplicate' : 'stored';
     this.#keyAppends.labels(outcome).add(1);
   }

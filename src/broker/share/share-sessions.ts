@@ -1,4 +1,4 @@
-import { shareSetting } from '../../controller/queues/share-settings.ts';
+import { shareSetting } from '../../controller/settings/share-settings.ts';
 import { delay } from '../../env/abortable.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
 import { checkText } from '../../group/share-members.ts';

@@ -3,11 +3,11 @@ import { isActive, sortedBrokers, topicByName } from '../../metadata/image.ts';
 import { demandConfirmation } from '../../model/confirmation.ts';
 import { partitionName } from '../../model/ids.ts';
 import { errorOf, refuse } from '../../model/refusal.ts';
+import type { Context } from '../broker-services.ts';
 import { askReports } from '../replicas/ask-reports.ts';
 import { risksOfMoves } from '../replicas/move-risks.ts';
 import { isConfirmed } from './kept-records.ts';
 import { awaitedLosses, heldLosses } from './only-copies.ts';
-import type { Context } from './use-case.ts';
 
 /**
  * Judges the moves that the controller would begin. Kafka's tools cannot confirm, so they are

@@ -1,15 +1,15 @@
 import { errorOf } from '../../model/refusal.ts';
 import type { CopyService } from '../../rpc/generated/varve/v1/copy.ts';
+import type { FeatureUseCases } from '../feature-services.ts';
 import { erasureOfBatches } from '../keys/erasure.ts';
 import { fillStore, findStoreEnd, readStore } from '../keys/store-copies.ts';
 import { Erasing } from './erasing.ts';
 import { onTopic } from './rights.ts';
-import type { UseCaseTable } from './use-case.ts';
 
 /** The use cases that copy an event store. `copy.proto` documents them. */
 export type CopyUseCases = CopyService;
 
-export const copyUseCases: UseCaseTable<CopyUseCases> = {
+export const copyUseCases: FeatureUseCases<CopyUseCases> = {
   findStoreEnd: {
     needs: ({ place }) => [onTopic('Read', place?.topic ?? '')],
     run: (context, { place }) => findStoreEnd(context, place, context.caller.signal),

@@ -1,8 +1,8 @@
 import { redriveTopicOf } from '../../metadata/queues.ts';
 import type { Operation } from '../../model/acl.ts';
 import type { AdminService } from '../../rpc/generated/varve/v1/admin.ts';
+import type { FeatureUseCases } from '../feature-services.ts';
 import { type Needs, onGroup, onTopic } from './rights.ts';
-import type { UseCaseTable } from './use-case.ts';
 
 /** The use cases of dead letters. `admin.proto` documents them. */
 export type DeadLetterUseCases = Pick<
@@ -20,7 +20,7 @@ const onDeadLettersOf = (queue: string, ...operations: Operation[]): Needs => [
 ];
 
 /** Each needs what a client would need to do the same with the topics themselves. */
-export const deadLetterUseCases: UseCaseTable<DeadLetterUseCases> = {
+export const deadLetterUseCases: FeatureUseCases<DeadLetterUseCases> = {
   listDeadLetters: {
     needs: ({ name }) => onDeadLettersOf(name, 'Read'),
     run: ({ deadLetters, listings, caller }, request) =>

@@ -3,21 +3,22 @@ import type { TopicPartition } from '../../model/ids.ts';
 import { errorOf, type Refusal } from '../../model/refusal.ts';
 import { recordChanges } from '../access/changes.ts';
 import { JobGuard, type MarkerWrite } from '../erasures/job-guard.ts';
+import type { FeatureContext } from '../feature-services.ts';
 import { ErasedKeys, type Erasure } from '../keys/erasure.ts';
 import { KeyedPartition } from '../keys/keyed-partition.ts';
 import type { EraseGuard } from '../keys/keyed-writes.ts';
 import type { Verdict } from '../produce/write-policy.ts';
 import { onGroup, onTopic } from './rights.ts';
-import { type Context, isAudited, refusalOf } from './use-case.ts';
+import { isAudited, refusalOf } from './use-case.ts';
 
 /** More than the search for jobs takes. */
 const CHECK_MS = 5_000;
 
 /** Checks and audits the erase markers of a caller. Write alone only adds to a history. */
 export class Erasing implements EraseGuard {
-  readonly #context: Context;
+  readonly #context: FeatureContext;
 
-  constructor(context: Context) {
+  constructor(context: FeatureContext) {
     this.#context = context;
   }
 

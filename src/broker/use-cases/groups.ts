@@ -8,20 +8,14 @@ import type { Right } from '../../model/acl.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { GroupHistory } from '../../rpc/generated/varve/v1/group.ts';
+import type { Context } from '../broker-services.ts';
 import type { KafkaStarts } from '../groups/copy-offsets.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 import type { GroupMember, MemberSink, Membership } from '../groups/group-member.ts';
 import type { CommitRequest } from '../groups/group-offsets.ts';
 import { withVisiblePartitions } from './incidents.ts';
-import { checkNotTakenOver } from './queue-starts.ts';
 import { type Need, onCluster, onGroup, onTopic } from './rights.ts';
-import {
-  allowedItems,
-  type Context,
-  refusalOf,
-  type UseCaseTable,
-  watchRights,
-} from './use-case.ts';
+import { allowedItems, refusalOf, type UseCaseTable, watchRights } from './use-case.ts';
 
 /**
  * A member as a listener holds it. Only `commitAsMember` commits, as that needs rights on topics.
@@ -154,7 +148,7 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
       // The watch begins first, as the right may end while the coordinator loads.
       watchRights(context, [() => subscribe(membership)], (error) => sink.failed(error));
       if (membership.memberEpoch === JOIN_EPOCH)
-        await checkNotTakenOver(context, membership.groupId);
+        await context.features.checkJoin(context, membership.groupId);
       return await context.groups.member({ ...membership, caller: context.caller }, sink);
     },
   },

@@ -3,9 +3,9 @@ import { decidingAcl } from '../../access/decision.ts';
 import { newReaders } from '../../access/new-readers.ts';
 import { type Acl, EVERY_USER, WILDCARD } from '../../model/acl.ts';
 import { demandConfirmation } from '../../model/confirmation.ts';
+import type { Context } from '../broker-services.ts';
 import { hasRecords } from './kept-records.ts';
 import { onTopic } from './rights.ts';
-import type { Context } from './use-case.ts';
 
 // Asks for a confirmation where a denial would block less than its author expects.
 

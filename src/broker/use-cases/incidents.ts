@@ -18,12 +18,13 @@ import type {
   ListClusterEventsResponse,
   QuorumSurvey,
 } from '../../rpc/generated/varve/v1/admin.ts';
-import { expiringBackups } from '../backup/expiring-backups.ts';
+import type { Context } from '../broker-services.ts';
+import { expiringBackups } from '../monitoring/expiring-backups.ts';
 import { ownProblems, ownWaits, strayProblems } from '../monitoring/own-problems.ts';
 import { memoryProblems } from '../monitoring/state-memory.ts';
 import { describeLogDirs } from '../replicas/describe-logs.ts';
 import { type Need, onCluster, onGroup, onTopic } from './rights.ts';
-import type { Context, UseCaseTable } from './use-case.ts';
+import type { UseCaseTable } from './use-case.ts';
 
 /** Long enough for an election, and shorter than a client waits for one broker. */
 const CONFIRM_MS = 3_000;

@@ -14,9 +14,8 @@ import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
 import { nameList } from '../../model/name-list.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { logConfigOf } from '../../replication/dynamic-settings.ts';
-import { findStarts } from '../share/queue-leaders.ts';
+import type { Context } from '../broker-services.ts';
 import { onTopic } from './rights.ts';
-import type { Context } from './use-case.ts';
 
 // Guards the records that exist against settings that would keep fewer of them.
 
@@ -31,12 +30,12 @@ export const isConfirmed = ({ metadata }: Context, force: boolean | undefined): 
 
 /** Undefined if a leader does not tell. */
 export async function hasRecords(
-  { metadata: { image }, queues }: Context,
+  { metadata: { image }, features }: Context,
   name: string,
 ): Promise<boolean | undefined> {
   if (topicByName(image, name) === undefined) return false;
   const [starts, ends] = await Promise.all(
-    [0, -1].map((timestampMs) => findStarts(image, name, timestampMs, queues)),
+    [0, -1].map((timestampMs) => features.findOffsets(image, name, timestampMs)),
   );
   if (starts === undefined || ends === undefined) return undefined;
   const endOf = new Map(ends.map(({ partition, offset }) => [partition, offset]));
@@ -127,9 +126,9 @@ export function checkUndeletedRecords(
 }
 
 /** Whether it may have records from before it got more partitions. */
-async function hasMovedKeys({ metadata, queues }: Context, topic: TopicImage): Promise<boolean> {
+async function hasMovedKeys({ metadata, features }: Context, topic: TopicImage): Promise<boolean> {
   if (topic.restore?.isRunning || !isBeforeGrowth(topic, [])) return false;
-  const starts = topic.deletion ? [] : await findStarts(metadata.image, topic.name, 0, queues);
+  const starts = topic.deletion ? [] : await features.findOffsets(metadata.image, topic.name, 0);
   return isBeforeGrowth(topic, starts ?? []);
 }
 

@@ -1,5 +1,6 @@
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { KeyAppend, KeyRead } from '../../rpc/generated/varve/v1/key.ts';
+import type { FeatureContext, FeatureUseCases } from '../feature-services.ts';
 import type { AppendLink } from '../keys/append-link.ts';
 import { type AppendResult, appendToKeys } from '../keys/append-to-keys.ts';
 import { ErasedKeys, erasureOfRecords } from '../keys/erasure.ts';
@@ -7,7 +8,6 @@ import type { KeyWait } from '../keys/key-waits.ts';
 import { type ReadResult, readKey } from '../keys/read-key.ts';
 import { Erasing } from './erasing.ts';
 import { onTopic } from './rights.ts';
-import type { Context, UseCaseTable } from './use-case.ts';
 
 /** The use cases of topics with a key index. `key.proto` documents their fields. */
 export interface KeyUseCases {
@@ -20,7 +20,7 @@ const outcomeOf = ({ conflicts }: AppendResult) =>
   conflicts.length > 0 ? Errors.VERSION_CONFLICT : Errors.NONE;
 
 async function eraseKeys(
-  context: Context,
+  context: FeatureContext,
   append: KeyAppend,
   link?: AppendLink,
 ): Promise<AppendResult> {
@@ -29,7 +29,7 @@ async function eraseKeys(
   return result.conflicts.length > 0 ? result : { ...result, erasedJobs: { queues: guard.report } };
 }
 
-export const keyUseCases: UseCaseTable<KeyUseCases> = {
+export const keyUseCases: FeatureUseCases<KeyUseCases> = {
   appendToKeys: {
     // A conflict tells the version of a key.
     needs: ({ topic, conditions }) => [

@@ -3,9 +3,9 @@ import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
 import { allowsUncleanElection, minInSyncOf } from '../../metadata/topic-safety.ts';
 import { lossOfAwaitedReplicas, lossOfHeldReplicas } from '../../model/confirmation.ts';
 import type { NodeId } from '../../model/ids.ts';
+import type { Context } from '../broker-services.ts';
 import { askReports } from '../replicas/ask-reports.ts';
 import { onCluster, onTopic } from './rights.ts';
-import type { Context } from './use-case.ts';
 
 // Names the replicas that a change gives up, and that may have the only copy of acknowledged records.
 

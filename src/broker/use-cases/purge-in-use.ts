@@ -1,7 +1,7 @@
 import type { DeletedTopic, TopicChoice } from '../../controller/topics/change-topics.ts';
 import { liveTopic, topicByName } from '../../metadata/image.ts';
 import { ApiError } from '../../model/errors.ts';
-import type { Context } from './use-case.ts';
+import type { Context } from '../broker-services.ts';
 
 /**
  * Purges topics that are in use. If a feature still needs one of them, it first deletes them with a

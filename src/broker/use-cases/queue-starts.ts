@@ -4,10 +4,10 @@ import { ApiError, Errors } from '../../model/errors.ts';
 import { KEPT_JOBS_LEVEL } from '../../model/features.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { CreateQueueRequest, QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
+import type { FeatureContext } from '../feature-services.ts';
 import { UNEXPIRED } from '../queues/led-starts.ts';
 import { findStarts } from '../share/queue-leaders.ts';
 import { askLeaders } from './queue-filters.ts';
-import type { Context } from './use-case.ts';
 
 /** The most commands in a refusal. */
 const MAX_NAMED = 4;
@@ -20,7 +20,7 @@ const MAX_NAMED = 4;
  *   retriable one without its coordinator or a leader
  */
 export async function startsOf(
-  context: Context,
+  context: FeatureContext,
   { name, topics, starts, fromEarliest }: CreateQueueRequest,
 ): Promise<readonly QueueStart[]> {
   const { metadata, groups, queues } = context;
@@ -46,7 +46,7 @@ export async function startsOf(
  *
  * @throws ApiError POLICY_VIOLATION; a retriable one unless this broker coordinates the group
  */
-export async function checkNotTakenOver(context: Context, name: string): Promise<void> {
+export async function checkNotTakenOver(context: FeatureContext, name: string): Promise<void> {
   const { image } = context.metadata;
   const { starts = [], topics = [] } = image.queues.get(name) ?? {};
   if (starts.length === 0 || metadataLevel(image) < KEPT_JOBS_LEVEL) return;
@@ -90,7 +90,7 @@ export async function checkNotTakenOver(context: Context, name: string): Promise
 }
 
 async function checkNotPassed(
-  { metadata: { image }, queues }: Context,
+  { metadata: { image }, queues }: FeatureContext,
   name: string,
   starts: readonly QueueStart[],
 ): Promise<void> {

@@ -9,6 +9,7 @@ import { NO_LEADER_EPOCH, type ProducerId, type TopicId } from '../../model/ids.
 import type { Refusal } from '../../model/refusal.ts';
 import type { PartitionClaim } from '../../replication/partition-lookup.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import type { Context } from '../broker-services.ts';
 import {
   FetchOnce,
   type FetchSource,
@@ -43,11 +44,9 @@ import {
   type ProduceOptions,
   type ProduceResult,
 } from '../produce/produce.ts';
-import { Erasing } from './erasing.ts';
 import { onCluster, onGroup, onTopic, onTopicWithId, onTransactionalId } from './rights.ts';
 import {
   allowedItems,
-  type Context,
   demand,
   EACH_ITEM,
   refusalOf,
@@ -261,12 +260,7 @@ function produceAllowed(
   const ofRights = byTopic<ProduceItem>(
     ({ topic }) => ofId ?? refusalOf(context, [onTopic('Write', topic)]),
   );
-  const { access, caller } = context;
-  const policyOf = context.writePolicies(new Erasing(context), {
-    principal: caller.principal,
-    // With this right it could also import any events.
-    mayCopy: (topic) => access.has(caller, onTopic('AlterConfigs', topic)),
-  });
+  const policyOf = context.features.writePolicies(context);
   return allowedItems(
     items,
     ofRights,

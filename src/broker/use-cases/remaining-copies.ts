@@ -12,8 +12,8 @@ import { type QueueImage, redriveTopicOf } from '../../metadata/queues.ts';
 import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
+import type { Context } from '../broker-services.ts';
 import { onTopic } from './rights.ts';
-import type { Context } from './use-case.ts';
 
 /**
  * Finds the topics into which Varve may have copied the records of a topic. A purge keeps dead

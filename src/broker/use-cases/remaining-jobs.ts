@@ -9,9 +9,9 @@ import { counted } from '../../model/quantities.ts';
 import { covers } from '../../model/queue-filter.ts';
 import { errorOf } from '../../model/refusal.ts';
 import type { AlterQueueRequest, ResetQueueRequest } from '../../rpc/generated/varve/v1/admin.ts';
+import type { FeatureContext } from '../feature-services.ts';
 import { describeAtLeaders } from '../share/queue-leaders.ts';
 import { isConfirmed } from './kept-records.ts';
-import type { Context } from './use-case.ts';
 
 /**
  * Asks the leaders whether a queue may stop reading these topics.
@@ -20,7 +20,7 @@ import type { Context } from './use-case.ts';
  *   one if that is not known
  */
 export async function checkNoJobsIn(
-  context: Context,
+  context: FeatureContext,
   name: string,
   topics: readonly string[],
 ): Promise<void> {
@@ -41,7 +41,7 @@ export async function checkNoJobsIn(
 
 /** The end of a hold on retention needs a confirmation, and so does a filter that drops jobs. */
 export async function checkKeptJobs(
-  context: Context,
+  context: FeatureContext,
   { name, holdRetention, filter, deadLetters, force }: AlterQueueRequest,
 ): Promise<void> {
   const { image } = context.metadata;
@@ -67,7 +67,7 @@ export async function checkKeptJobs(
 }
 
 /** Asks the leaders whether a queue may be deleted. */
-export async function checkNoJobs(context: Context, name: string): Promise<void> {
+export async function checkNoJobs(context: FeatureContext, name: string): Promise<void> {
   const { controller, metadata, queues } = context;
   if (metadataLevel(metadata.image) < KEPT_JOBS_LEVEL) return;
   // This broker may not have heard of the queue yet, or of a topic that it has got.
@@ -90,7 +90,7 @@ export async function checkNoJobs(context: Context, name: string): Promise<void>
 
 /** A reset that shall run jobs again must not give up older ones as a side effect. */
 export async function checkNoSkippedJobs(
-  { metadata: { image }, queues }: Context,
+  { metadata: { image }, queues }: FeatureContext,
   { name, starts }: ResetQueueRequest,
 ): Promise<void> {
   const queue = image.queues.get(name);
@@ -113,7 +113,7 @@ export interface JobCount {
 
 /** Asks the leaders, and gives a function that counts the unfinished jobs in some topics. */
 export async function describeJobs(
-  { metadata: { image }, queues }: Context,
+  { metadata: { image }, queues }: FeatureContext,
   name: string,
 ): Promise<(topics: readonly string[]) => JobCount> {
   const queue = image.queues.get(name);

@@ -6,8 +6,9 @@ import type {
   ScheduleResponse,
 } from '../../rpc/generated/varve/v1/schedule.ts';
 import { recordChanges } from '../access/changes.ts';
+import type { FeatureUseCases } from '../feature-services.ts';
 import { onTopic } from './rights.ts';
-import { isAudited, type UseCaseTable } from './use-case.ts';
+import { isAudited } from './use-case.ts';
 
 /** The use cases of delayed delivery. `schedule.proto` documents them. */
 export interface ScheduleUseCases {
@@ -15,7 +16,7 @@ export interface ScheduleUseCases {
   listSchedules(request: ListSchedulesRequest): Promise<ListSchedulesResponse>;
 }
 
-export const scheduleUseCases: UseCaseTable<ScheduleUseCases> = {
+export const scheduleUseCases: FeatureUseCases<ScheduleUseCases> = {
   schedule: {
     needs: ({ topic }) => [onTopic('Write', topic)],
     // A single record is a write like any other. One that repeats outlasts its author's rights, so

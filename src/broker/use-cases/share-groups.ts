@@ -2,10 +2,11 @@ import type { ShareHeartbeat } from '../../group/share-members.ts';
 import { errorOf, type Refusal } from '../../model/refusal.ts';
 import type { QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
 import { mutationQuota, TOPICS_OF_A_QUEUE } from '../access/mutation-quota.ts';
+import type { FeatureContext, FeatureUseCases } from '../feature-services.ts';
 import type { Asker, ShareGroups, ShareHeartbeatResponse } from '../share/share-groups.ts';
 import type { ShareRequest, ShareResponse } from '../share/share-messages.ts';
 import { onCluster, onGroup, onTopic } from './rights.ts';
-import { allowedItems, type Context, demand, refusalOf, type UseCaseTable } from './use-case.ts';
+import { allowedItems, demand, refusalOf } from './use-case.ts';
 
 /** `ShareGroups` and `ShareSessions` document these. */
 export interface ShareUseCases {
@@ -22,7 +23,7 @@ export interface ShareUseCases {
   deleteShareGroup(groupId: string): Promise<void>;
 }
 
-const askerOf = (context: Context): Asker => ({
+const askerOf = (context: FeatureContext): Asker => ({
   caller: context.caller,
   demand: (need) => demand(context, [need]),
   chargeNewQueue() {
@@ -31,10 +32,10 @@ const askerOf = (context: Context): Asker => ({
   },
 });
 
-const toRead = (context: Context, topic: string): Refusal | undefined =>
+const toRead = (context: FeatureContext, topic: string): Refusal | undefined =>
   refusalOf(context, [onTopic('Read', topic)]);
 
-export const shareUseCases: UseCaseTable<ShareUseCases> = {
+export const shareUseCases: FeatureUseCases<ShareUseCases> = {
   heartbeatShare: {
     needs: ({ groupId, subscribedTopicNames }) => [
       onGroup('Read', groupId),

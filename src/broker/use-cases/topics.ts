@@ -34,6 +34,7 @@ import { activeCompression } from '../../model/topic-compression.ts';
 import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import type { Change } from '../access/changes.ts';
 import { type MutationQuota, mutationQuota } from '../access/mutation-quota.ts';
+import type { Context } from '../broker-services.ts';
 import { addPartitions, type Confirmed } from './add-partitions.ts';
 import { hasRecords, TOPICS_AT_A_TIME } from './kept-records.ts';
 import { purgeInUse } from './purge-in-use.ts';
@@ -43,7 +44,6 @@ import { checkNewTable } from './table-retention.ts';
 import {
   AT_CONTROLLER,
   allowedItems,
-  type Context,
   EACH_ITEM,
   refusalOf,
   type UseCaseTable,

@@ -4,10 +4,11 @@ import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { EnlistedPartition } from '../../transaction/transaction-rules.ts';
 import type { ProducerEpoch } from '../../transaction/transaction-state.ts';
+import type { Context } from '../broker-services.ts';
 import type { Transactions } from '../transactions/transactions.ts';
 import { onReadable } from './groups.ts';
 import { onCluster, onGroup, onTopic, onTransactionalId } from './rights.ts';
-import { type Context, refusalOf, type UseCaseTable } from './use-case.ts';
+import { refusalOf, type UseCaseTable } from './use-case.ts';
 
 /** `Transactions` documents most of these. */
 export interface TransactionUseCases {

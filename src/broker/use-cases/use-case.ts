@@ -1,16 +1,10 @@
-import type { Caller } from '../../model/caller.ts';
 import type { ApiError } from '../../model/errors.ts';
 import { errorOf, type Refusal } from '../../model/refusal.ts';
 import { endRehearsal } from '../../model/rehearsal.ts';
 import { type Change, recordChanges } from '../access/changes.ts';
-import type { BrokerServices } from '../broker-services.ts';
+import type { BrokerServices, Context } from '../broker-services.ts';
 import type { Need, Needs } from './rights.ts';
 import { standbyRefusal } from './standby-rule.ts';
-
-/** What a use case works with, and who asks for it. */
-export interface Context extends BrokerServices {
-  readonly caller: Caller;
-}
 
 /**
  * Says that `run` checks each item with `allowedItems` or `refusalOf`, so that one refusal leaves
@@ -22,7 +16,7 @@ export const EACH_ITEM = 'each item';
 export const AT_CONTROLLER = 'at the controller';
 
 /** One thing that a client can ask of a broker. */
-export interface UseCase<Args extends readonly unknown[], Result> {
+export interface UseCase<Args extends readonly unknown[], Result, Given extends Context = Context> {
   /** The rights that the caller must have. `run` does not begin without all of them. */
   readonly needs: ((...args: Args) => Needs) | typeof EACH_ITEM;
   /** For a result that can tell an error: the result in place of the exception of a refusal. */
@@ -44,17 +38,17 @@ export interface UseCase<Args extends readonly unknown[], Result> {
    * Stands for `run` in a rehearsal, and changes nothing. Without it, a use case with `changes` ends
    * after its `needs`, and any other one runs.
    */
-  readonly rehearse?: ((context: Context, ...args: Args) => Result) | typeof AT_CONTROLLER;
-  run(context: Context, ...args: Args): Result;
+  readonly rehearse?: ((context: Given, ...args: Args) => Result) | typeof AT_CONTROLLER;
+  run(context: Given, ...args: Args): Result;
 }
 
 /**
  * A use case for each method of `Api`. One that returns no promise says `isSync`, so that its
  * denial is thrown, while that of the others is a rejection.
  */
-export type UseCaseTable<Api> = {
+export type UseCaseTable<Api, Given extends Context = Context> = {
   readonly [name in keyof Api]: Api[name] extends (...args: infer Args) => infer Result
-    ? UseCase<Args, Result> & (Result extends Promise<unknown> ? unknown : { isSync: true })
+    ? UseCase<Args, Result, Given> & (Result extends Promise<unknown> ? unknown : { isSync: true })
     : never;
 };
 
@@ -69,7 +63,9 @@ const CONTEXT = Symbol('context');
  * Gives the use cases of a table as one caller may use them. Nothing else calls `run`. Each
  * connection and each call has its own caller, so a use case is bound to it only when it is used.
  */
-export function authorizing<Api>(table: UseCaseTable<Api>): (context: Context) => Api {
+export function authorizing<Api, Given extends Context>(
+  table: UseCaseTable<Api, Given>,
+): (context: Given) => Api {
   const shared = {};
   for (const name in table) {
     const useCase = table[name] as AnyUseCase;

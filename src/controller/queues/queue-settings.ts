@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { KeyLimits } from '../../metadata/metadata-records.ts';
-import { controlsOf, NO_CONTROLS, type QueueImage } from '../../metadata/queues.ts';
+import { controlsOf, deadLettersOf, NO_CONTROLS, type QueueImage } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { QueueFilter } from '../../model/queue-filter.ts';
 import { MAX_DELAY_MS } from '../../rpc/api/queue-service.ts';
@@ -281,5 +281,3 @@ export function checkQueueName(name: string): void {
   const detail = `queue name ${JSON.stringify(name.slice(0, 300))} must have 1 to 200 characters of a-z, A-Z, 0-9, ".", "_" and "-"`;
   throw new ApiError(Errors.INVALID_REQUEST, detail);
 }
-
-export const deadLettersOf = (queue: string): string => `${queue}.dead-letters`;

@@ -1,11 +1,17 @@
 import { topicByName } from '../../metadata/image.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
+import { deadLettersOf } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { ChangeShareGroupRequest } from '../../rpc/generated/varve/internal/v1/controller.ts';
 import type { ChangePlan, DecisionContext } from '../change-plan.ts';
-import { deadLettersOf, type QueueSettings } from './queue-settings.ts';
+import {
+  QUEUE_SETTINGS,
+  shareSetting,
+  shareSettings,
+  valueIn,
+} from '../settings/share-settings.ts';
+import type { QueueSettings } from './queue-settings.ts';
 import { putQueue, resetQueue, unknownQueue } from './queues.ts';
-import { QUEUE_SETTINGS, shareSetting, shareSettings, valueIn } from './share-settings.ts';
 
 /**
  * Adds topics to the queue of a share group, or takes them away. A missing queue is created so that

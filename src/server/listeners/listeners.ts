@@ -1,4 +1,3 @@
-import type { Broker } from '../../broker/broker.ts';
 import { type GivenSettings, parseSettings } from '../../config/parse-settings.ts';
 import { consoleSettings } from '../../console/console-config.ts';
 import type { Env } from '../../env/ports.ts';
@@ -27,6 +26,7 @@ import { Forwarder } from '../peers/forwarder.ts';
 import { NodeRoutes } from '../peers/node-routes.ts';
 import type { ServerConfig } from '../server-config.ts';
 import { SERVER_VERSION } from '../version.ts';
+import type { NodeBroker } from '../wiring/node-broker.ts';
 import { streamAccountsOf } from './connection-memory.ts';
 import type { ServingNode } from './console-client.ts';
 import { ConsoleHandler } from './console-handler.ts';
@@ -109,7 +109,11 @@ export class Listeners {
   }
 
   /** Opens the listeners for records. Their calls wait until `begin`. */
-  async open(plan: ListenerPlan, broker: Broker, peers: NodeChannels | undefined): Promise<void> {
+  async open(
+    plan: ListenerPlan,
+    broker: NodeBroker,
+    peers: NodeChannels | undefined,
+  ): Promise<void> {
     const { env, onRefused } = this.#deps;
     const tlsConnections = new TlsConnections(
       broker.services.stateBudget.tls,
@@ -146,7 +150,7 @@ export class Listeners {
 
   async #openGrpc(
     { tls: { grpc: tls }, proxies }: ListenerPlan,
-    broker: Broker,
+    broker: NodeBroker,
     peers: NodeChannels | undefined,
     tlsConnections: TlsConnections,
   ): Promise<ListenOptions> {
@@ -201,7 +205,7 @@ export class Listeners {
     return options;
   }
 
-  async #openHttpApi(options: ListenOptions, broker: Broker): Promise<void> {
+  async #openHttpApi(options: ListenOptions, broker: NodeBroker): Promise<void> {
     const config = parseSettings(httpApiSettings, this.#settings);
     if (config.listener === '') return;
     const { openHttpApi } = await import('./http-api-listener.ts');
@@ -224,7 +228,7 @@ export class Listeners {
 
   async #openKafka(
     { kafka: plans, tls }: ListenerPlan,
-    broker: Broker,
+    broker: NodeBroker,
     tlsConnections: TlsConnections,
   ): Promise<void> {
     if (plans.length === 0) return;

@@ -29,6 +29,7 @@ import {
 } from '../../model/ids.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { noMetrics } from '../../telemetry/no-metrics.ts';
+import { controllerFeatures } from '../wiring/controller-features.ts';
 import { checkCopiedFolder, statedLogStart } from './copied-folder.ts';
 import { DataDirectory } from './data-directory.ts';
 import { describeLog } from './describe-log.ts';
@@ -79,7 +80,14 @@ export async function adoptLogs(
   try {
     const config = parseSettings(controllerSettings, SETTINGS);
     const { quorum, identity } = data;
-    const controller = new Controller(config, env.random, quorum, identity, topicLogSettings);
+    const controller = new Controller(
+      controllerFeatures,
+      config,
+      env.random,
+      quorum,
+      identity,
+      topicLogSettings,
+    );
     await data.leadAlone(controller.replica);
     await controller.raiseOldData();
     const folders = await foreignFolders(path, controller.image, env);

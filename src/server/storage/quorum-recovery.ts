@@ -15,6 +15,7 @@ import {
   recoveryKindOf,
 } from '../../rpc/recovered-cluster-id.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
+import { controllerFeatures } from '../wiring/controller-features.ts';
 import { DataDirectory } from './data-directory.ts';
 
 /** What a stopped node knows. An operator compares these to choose the node to recover. */
@@ -126,7 +127,7 @@ export class SurvivingNode {
     // Broker epochs are positions, so they skip the gap, too. Nodes that rejoin end before the
     // snapshot, so Raft replaces their whole log.
     const at = { index: last.index + POSITION_GAP, epoch: leaderEpoch(epoch + EPOCH_GAP) };
-    const image = recoverImage(this.#image, this.#self.id, at.index);
+    const image = recoverImage(controllerFeatures, this.#image, this.#self.id, at.index);
     const cluster = image.cluster!;
     const clusterId = recoveredClusterId(cluster.clusterId, kind, this.#env.random);
     const members = { voters: [this.#self], learners: [] };

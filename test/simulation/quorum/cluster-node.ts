@@ -7,6 +7,7 @@ import { RaftStorage, type StorageBatch } from '../../../src/quorum/storage/raft
 import type { Configuration, Member } from '../../../src/raft/configuration.ts';
 import type { RoleName } from '../../../src/raft/effects.ts';
 import type { RaftMessage } from '../../../src/raft/messages.ts';
+import { controllerFeatures } from '../../../src/server/wiring/controller-features.ts';
 import type { Logger } from '../../../src/telemetry/logger.ts';
 import { type AskedController, asked } from '../../support/asked-controller.ts';
 import { realLogger } from '../../support/real-logger.ts';
@@ -133,6 +134,7 @@ export class ClusterNode implements ObservedNode {
     if (!quorum.isBegun) await quorum.begin(this.#formed);
     const controller = asked(
       new Controller(
+        controllerFeatures,
         {
           defaultPartitions: 1,
           defaultReplicationFactor: 1,

@@ -1,5 +1,4 @@
 import { accessSettings } from '../../../src/access/access-config.ts';
-import { Broker } from '../../../src/broker/broker.ts';
 import type { UseCases } from '../../../src/broker/broker-api.ts';
 import { brokerSettings } from '../../../src/broker/broker-config.ts';
 import type { BrokerDeps } from '../../../src/broker/broker-services.ts';
@@ -25,6 +24,8 @@ import type { RequiredAcks } from '../../../src/replication/partition.ts';
 import { allSettings } from '../../../src/server/all-settings.ts';
 import { DataDirectory } from '../../../src/server/storage/data-directory.ts';
 import { describeLog } from '../../../src/server/storage/describe-log.ts';
+import { controllerFeatures } from '../../../src/server/wiring/controller-features.ts';
+import { NodeBroker } from '../../../src/server/wiring/node-broker.ts';
 import type { AuditEvent } from '../../../src/telemetry/audit-log.ts';
 import { makeBackground } from '../../../src/telemetry/background.ts';
 import { noMetrics } from '../../../src/telemetry/no-metrics.ts';
@@ -45,7 +46,7 @@ export class BrokerWorld {
   data!: DataDirectory;
   logs!: LogDirectory;
   controller!: AskedController;
-  broker!: Broker;
+  broker!: NodeBroker;
   useCases!: UseCases;
   /** Decides in place of the ACLs. It may be set at any time. */
   repairFindings = [];
@@ -86,7 +87,7 @@ export class BrokerWorld {
     const { quorum, identity } = this.data;
     const config = parseSettings(controllerSettings, settings);
     const controller = asked(
-      new Controller(config, env.random, quorum, identity, topicLogSettings),
+      new Controller(controllerFeatures, config, env.random, quorum, identity, topicLogSettings),
     );
     this.controller = controller;
     await this.run(this.data.leadAlone(controller.replica));
@@ -125,7 +126,7 @@ export class BrokerWorld {
       audit: { record: (event) => this.audited.push(event) },
     };
     const own = { config: parseSettings(brokerSettings, settings), nodeId: NODE, topicDefaults };
-    this.broker = new Broker(own, { ...deps, repairFindings: async () => this.repairFindings });
+    this.broker = new NodeBroker(own, { ...deps, repairFindings: async () => this.repairFindings });
     const { access } = this.broker.services;
     const has = access.has.bind(access);
     access.has = (...asked) => (this.authorizer ?? has)(...asked);

@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from 'vitest';
-import { Broker } from '../../../src/broker/broker.ts';
 import { openClient } from '../../../src/client/client.ts';
 import { connect } from '../../../src/client/connect.ts';
 import { adminMethods } from '../../../src/rpc/api/services.ts';
+import { NodeBroker } from '../../../src/server/wiring/node-broker.ts';
 import { anotherClient, brokerWorld, clientWorld } from '../../support/client-world.ts';
 
 test('connecting fails at once when nobody is there, and says what to check', async () => {
@@ -47,8 +47,8 @@ describe('a node that listens and has not yet registered', () => {
     const world = await brokerWorld({ nodes: 2 });
     await world.cluster.killNode(2);
     const [reached, goOn] = [Promise.withResolvers(), Promise.withResolvers()];
-    const { start } = Broker.prototype;
-    using _ = vi.spyOn(Broker.prototype, 'start').mockImplementation(async function (given) {
+    const { start } = NodeBroker.prototype;
+    using _ = vi.spyOn(NodeBroker.prototype, 'start').mockImplementation(async function (given) {
       reached.resolve();
       await goOn.promise;
       await start.call(this, given);

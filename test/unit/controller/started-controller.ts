@@ -8,6 +8,7 @@ import { type MetadataImage, topicByName } from '../../../src/metadata/image.ts'
 import { nodeId } from '../../../src/model/ids.ts';
 import type { Refusal } from '../../../src/model/refusal.ts';
 import { MetadataQuorum, NO_PEERS } from '../../../src/quorum/metadata-quorum.ts';
+import { controllerFeatures } from '../../../src/server/wiring/controller-features.ts';
 import { silentLogger } from '../../../src/telemetry/logger.ts';
 import { type AskedController, asked } from '../../support/asked-controller.ts';
 import { registrationOf } from '../../support/broker-registration.ts';
@@ -37,7 +38,9 @@ export async function started(brokers = 1, env: Env = memoryEnv()) {
     silentLogger,
   );
   const identity = { clusterId: 'the-cluster', directoryId: 'the-directory' };
-  const controller = asked(new Controller(config, env.random, quorum, identity, topicSettings));
+  const controller = asked(
+    new Controller(controllerFeatures, config, env.random, quorum, identity, topicSettings),
+  );
   const self = { id: nodeId(1), directoryId: identity.directoryId };
   if (!quorum.isBegun) await quorum.begin({ voters: [self], learners: [] });
   quorum.start(self, NO_PEERS, controller.replica);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { startAgeMs } from '../../../../src/controller/queues/share-settings.ts';
+import { startAgeMs } from '../../../../src/controller/settings/share-settings.ts';
 import { queueWorld } from '../../../support/queue-world.ts';
 import { ACCEPT, EARLIEST, nameOf, range, shareWorld } from './share-world.ts';
 

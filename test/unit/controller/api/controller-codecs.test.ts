@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { CorruptError } from '../../../../src/codec/reader.ts';
-import { controllerMethods as methods } from '../../../../src/controller/api/controller-service.ts';
 import type { ConfigChanges } from '../../../../src/controller/settings/config-changes.ts';
 import type { NewTopic } from '../../../../src/controller/topics/create-topics.ts';
 import {
@@ -13,6 +12,7 @@ import {
 import { refuse } from '../../../../src/model/refusal.ts';
 import { adminMethods } from '../../../../src/rpc/api/services.ts';
 import type { MessageCodec } from '../../../../src/rpc/method.ts';
+import { controllerMethods as methods } from '../../../../src/server/wiring/controller-service.ts';
 import { registrationOf } from '../../../support/broker-registration.ts';
 
 const id = topicId('AAAAAAAAAAAAAAAAAAAAAA');

@@ -1,17 +1,8 @@
-import { type MetadataImage, metadataLevel } from '../../metadata/image.ts';
-import {
-  DEPLOYS_LEVEL,
-  isTooOld,
-  LIFE_CYCLE_LEVEL,
-  LOWEST_LEVEL,
-  METADATA_VERSION,
-} from '../../model/features.ts';
-import { fenceBrokers } from '../brokers/fence-brokers.ts';
-import type { ChangePlan } from '../change-plan.ts';
-import { limitAgeOfQueueStates } from '../queues/dead-letter-topics.ts';
-import type { AccessPolicy } from '../queues/retention-holds.ts';
-import { adoptHolds, markOldDeadLetters } from './to-level-6.ts';
-import { noteRunningCopies, recognizeKinds } from './to-level-7.ts';
+import { type MetadataImage, metadataLevel } from '../metadata/image.ts';
+import { isTooOld, LOWEST_LEVEL, METADATA_VERSION } from '../model/features.ts';
+import { fenceBrokers } from './brokers/fence-brokers.ts';
+import type { ChangePlan, ControllerFeatures } from './change-plan.ts';
+import type { ControllerConfig } from './controller-config.ts';
 
 export const needsRaise = (image: MetadataImage): boolean => metadataLevel(image) < LOWEST_LEVEL;
 
@@ -25,19 +16,15 @@ export const needsRaise = (image: MetadataImage): boolean => metadataLevel(image
  *
  * @param policy missing for a stopped node. A super user then counts as an ordinary one
  */
-export function raise(plan: ChangePlan, policy?: AccessPolicy): void {
+export function raise(
+  plan: ChangePlan,
+  features: ControllerFeatures,
+  policy?: ControllerConfig['access'],
+): void {
   const from = metadataLevel(plan.image);
   if (from >= LOWEST_LEVEL) return;
   plan.addWithoutLimit([{ type: 'feature-level', name: METADATA_VERSION, level: LOWEST_LEVEL }]);
-  if (from < LIFE_CYCLE_LEVEL) {
-    markOldDeadLetters(plan);
-    adoptHolds(plan, policy);
-  }
-  if (from < DEPLOYS_LEVEL) {
-    noteRunningCopies(plan);
-    recognizeKinds(plan);
-  }
-  limitAgeOfQueueStates(plan);
+  features.migrate(plan, from, policy);
   const tooOld = [...plan.image.brokers.values()].filter(isTooOld).map(({ nodeId }) => nodeId);
   plan.addWithoutLimit(fenceBrokers(plan.image, tooOld).records);
 }

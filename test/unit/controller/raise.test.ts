@@ -1,20 +1,21 @@
 import { expect, test } from 'vitest';
-import { heartbeat } from '../../../../src/controller/brokers/heartbeat.ts';
-import { ChangePlan } from '../../../../src/controller/change-plan.ts';
-import { raise } from '../../../../src/controller/migration/raise.ts';
-import { recoverImage } from '../../../../src/controller/recover-image.ts';
+import { heartbeat } from '../../../src/controller/brokers/heartbeat.ts';
+import { ChangePlan } from '../../../src/controller/change-plan.ts';
+import { raise } from '../../../src/controller/raise.ts';
+import { recoverImage } from '../../../src/controller/recover-image.ts';
 import {
   emptyImage,
   metadataLevel,
   ownConfigsOf,
   replayAll,
   topicByName,
-} from '../../../../src/metadata/image.ts';
-import { COPY_INCOMPLETE, COPY_SOURCE } from '../../../../src/model/cutover.ts';
-import { LOWEST_LEVEL, METADATA_VERSION } from '../../../../src/model/features.ts';
-import { aclsOf } from '../../../../src/model/grants.ts';
-import { DEAD_LETTERS_SETTING, kindDefaults } from '../../../../src/model/topic-kinds.ts';
-import { registrationRecord } from '../../../support/broker-registration.ts';
+} from '../../../src/metadata/image.ts';
+import { COPY_INCOMPLETE, COPY_SOURCE } from '../../../src/model/cutover.ts';
+import { LOWEST_LEVEL, METADATA_VERSION } from '../../../src/model/features.ts';
+import { aclsOf } from '../../../src/model/grants.ts';
+import { DEAD_LETTERS_SETTING, kindDefaults } from '../../../src/model/topic-kinds.ts';
+import { controllerFeatures } from '../../../src/server/wiring/controller-features.ts';
+import { registrationRecord } from '../../support/broker-registration.ts';
 
 const idOf = (name) => name.replace(/\W/g, '').padEnd(22, 'A');
 const topic = (name, configs = {}, replicas = [1]) => {
@@ -53,7 +54,7 @@ const stored = (level, ...records) =>
 
 function raised(image) {
   const plan = new ChangePlan(image, 1);
-  raise(plan);
+  raise(plan, controllerFeatures);
   return plan.image;
 }
 
@@ -129,7 +130,12 @@ test('the queues of a store note a copy that began at level 6', () => {
 });
 
 test('a recovery of old data leaves automatic repair off', () => {
-  const image = recoverImage(stored(3, broker(1, 3), broker(2, 3), topic('t', {}, [2, 1])), 1, 1);
+  const image = recoverImage(
+    controllerFeatures,
+    stored(3, broker(1, 3), broker(2, 3), topic('t', {}, [2, 1])),
+    1,
+    1,
+  );
   expect(metadataLevel(image)).toBe(LOWEST_LEVEL);
   expect(image.brokerConfigs.get(null).get('cluster.repair')).toBe('off');
   expect(topicByName(image, 't').partitions[0].isr).toEqual([1]);

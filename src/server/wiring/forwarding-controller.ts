@@ -1,13 +1,14 @@
+import type { ControllerApi, ControllerNode } from '../../controller/api/controller-api.ts';
+import { Forwarding, type ForwardingDeps } from '../../controller/api/forwarding.ts';
+import { contextOf } from '../../controller/api/rehearsing-node.ts';
 import { withTimeout } from '../../env/abortable.ts';
 import { type Caller, nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { onBehalfOf } from '../../rpc/callers.ts';
 import type { Method } from '../../rpc/method.ts';
-import { type ControllerApi, type ControllerNode, mapOperations } from './controller-api.ts';
 import { controllerMethods } from './controller-service.ts';
-import { Forwarding, type ForwardingDeps } from './forwarding.ts';
-import { contextOf } from './rehearsing-node.ts';
+import { mapOperations } from './operations.ts';
 
 /** The longest time that a response waits until its change has reached this node. */
 const READ_BACK_MS = 2_000;

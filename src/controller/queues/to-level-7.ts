@@ -1,7 +1,7 @@
 import type { ChangePlan } from '../change-plan.ts';
-import { adoptQueueTopics } from '../queues/dead-letter-topics.ts';
-import { isBeingCopiedTo, noteCopy } from '../queues/store-copies.ts';
 import { recognizeKind } from '../topics/assign-kinds.ts';
+import { adoptQueueTopics } from './dead-letter-topics.ts';
+import { isBeingCopiedTo, noteCopy } from './store-copies.ts';
 
 /** Below level 7, queues do not note the copies of their stores. */
 export function noteRunningCopies(plan: ChangePlan): void {

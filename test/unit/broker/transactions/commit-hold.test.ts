@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { CommitHold } from '../../../../src/broker/backup/commit-hold.ts';
+import { CommitHold } from '../../../../src/broker/transactions/commit-hold.ts';
 
 function setUp() {
   const timeouts: (() => void)[] = [];

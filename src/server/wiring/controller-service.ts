@@ -1,3 +1,11 @@
+import type {
+  ArgumentsOf,
+  ControllerNode,
+  OperationName,
+  ResultOf,
+} from '../../controller/api/controller-api.ts';
+import { type Mapping, mappings } from '../../controller/api/controller-mappings.ts';
+import { contextOf } from '../../controller/api/rehearsing-node.ts';
 import type { AdminMethods, BackupMethods } from '../../rpc/api/services.ts';
 import { forwardedCaller } from '../../rpc/callers.ts';
 import type { ControllerService } from '../../rpc/generated/varve/internal/v1/controller.ts';
@@ -7,15 +15,7 @@ import {
   type RequestBudget,
   reflectedMethods,
 } from '../../rpc/protobuf/proto-codec.ts';
-import {
-  type ArgumentsOf,
-  type ControllerNode,
-  mapOperations,
-  type OperationName,
-  type ResultOf,
-} from './controller-api.ts';
-import { type Mapping, mappings } from './controller-mappings.ts';
-import { contextOf } from './rehearsing-node.ts';
+import { mapOperations } from './operations.ts';
 
 const MIB = 1024 * 1024;
 

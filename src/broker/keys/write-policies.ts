@@ -1,10 +1,10 @@
-import { hasVersions } from '../log/topic-config.ts';
-import type { MetadataImage } from '../metadata/image.ts';
-import { queueOfRedriveTopic } from '../metadata/queues.ts';
-import type { RedriveFence } from './erasures/redrive-fence.ts';
-import { type EraseGuard, keyedWrites } from './keys/keyed-writes.ts';
-import type { Writer } from './keys/principals.ts';
-import type { PolicyOf, WritePolicy } from './produce/write-policy.ts';
+import { hasVersions } from '../../log/topic-config.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import { queueOfRedriveTopic } from '../../metadata/queues.ts';
+import type { RedriveFence } from '../erasures/redrive-fence.ts';
+import type { PolicyOf, WritePolicy } from '../produce/write-policy.ts';
+import { type EraseGuard, keyedWrites } from './keyed-writes.ts';
+import type { Writer } from './principals.ts';
 
 export interface WritePoliciesDeps {
   readonly replicas: { readonly image: MetadataImage };

@@ -1,9 +1,9 @@
 import { AclIndex } from '../../access/acl-index.ts';
+import { deadLettersOf } from '../../metadata/queues.ts';
 import { WILDCARD } from '../../model/acl.ts';
 import type { ChangePlan } from '../change-plan.ts';
-import { markAsDeadLetters, markDeadLetterTopics } from '../queues/dead-letter-topics.ts';
-import { deadLettersOf } from '../queues/queue-settings.ts';
-import { type AccessPolicy, isAdmin, NO_HOLDS, putHolds } from '../queues/retention-holds.ts';
+import { markAsDeadLetters, markDeadLetterTopics } from './dead-letter-topics.ts';
+import { type AccessPolicy, isAdmin, NO_HOLDS, putHolds } from './retention-holds.ts';
 
 /** Level 5 has no mark on topics of dead letters. Only the name tells of one whose queue is gone. */
 export function markOldDeadLetters(plan: ChangePlan): void {

@@ -1,13 +1,13 @@
 import protobuf from 'protobufjs';
 import { expect, test } from 'vitest';
 import { CorruptError } from '../../../../src/codec/reader.ts';
-import {
-  controllerMethods,
-  serveController,
-} from '../../../../src/controller/api/controller-service.ts';
 import { emptyImage } from '../../../../src/metadata/image.ts';
 import { ApiError } from '../../../../src/model/errors.ts';
 import { HandlerTable } from '../../../../src/rpc/method.ts';
+import {
+  controllerMethods,
+  serveController,
+} from '../../../../src/server/wiring/controller-service.ts';
 import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
 
 test('ten thousand partitions placed by hand are let in', () => {

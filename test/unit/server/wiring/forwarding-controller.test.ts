@@ -1,14 +1,14 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { operations } from '../../../../src/controller/api/controller-api.ts';
+import { nodeCaller } from '../../../../src/model/caller.ts';
+import { HandlerTable } from '../../../../src/rpc/method.ts';
 import {
   controllerMethods,
   serveController,
-} from '../../../../src/controller/api/controller-service.ts';
-import { nodeCaller } from '../../../../src/model/caller.ts';
-import { HandlerTable } from '../../../../src/rpc/method.ts';
+} from '../../../../src/server/wiring/controller-service.ts';
+import { operations } from '../../../../src/server/wiring/operations.ts';
 import { failure } from '../../../support/api-failure.ts';
 import { type ControllerNode, withBroker } from '../../../support/controller-cluster.ts';
-import { newTopic, told } from '../started-controller.ts';
+import { newTopic, told } from '../../controller/started-controller.ts';
 
 const topicsOf = ({ controller }: ControllerNode): string[] =>
   [...controller.image.topics.values()].map(({ name }) => name).toSorted();

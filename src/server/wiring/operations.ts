@@ -1,0 +1,411 @@
+import { applyAccessFile } from '../../controller/access/access-file.ts';
+import { createRequestedAcls, deleteAcls } from '../../controller/access/acls.ts';
+import { alterQuotas } from '../../controller/access/quotas.ts';
+import { alterUsers } from '../../controller/access/users.ts';
+import type {
+  ArgumentsOf,
+  Operation,
+  OperationName,
+  ResultOf,
+} from '../../controller/api/controller-api.ts';
+import { allocateProducerIds } from '../../controller/brokers/allocate-producer-ids.ts';
+import {
+  changeVoters,
+  giveUpNode,
+  registerNode,
+  removeNode,
+  removeVoter,
+} from '../../controller/brokers/node-replacement.ts';
+import { changeIsr } from '../../controller/partitions/change-isr.ts';
+import { type ElectionRequest, electLeaders } from '../../controller/partitions/elect-leaders.ts';
+import { handOver } from '../../controller/partitions/hand-over.ts';
+import { reassignPartitions } from '../../controller/partitions/reassign-partitions.ts';
+import { recreatePartition } from '../../controller/partitions/recreate-partition.ts';
+import { changeTiers } from '../../controller/partitions/tiers.ts';
+import { alterQueue } from '../../controller/queues/alter-queue.ts';
+import { createQueue, deleteQueue, resetQueue } from '../../controller/queues/queues.ts';
+import { noteSettledLetters } from '../../controller/queues/settle-dead-letters.ts';
+import { changeShareGroup } from '../../controller/queues/share-groups.ts';
+import { alterBrokerConfigs } from '../../controller/settings/alter-broker-configs.ts';
+import { alterGroupConfigs } from '../../controller/settings/alter-group-configs.ts';
+import { upgradeCluster } from '../../controller/settings/feature-levels.ts';
+import { takeControllerFile, takeNodeFile } from '../../controller/settings/node-files.ts';
+import {
+  alterTopicConfigs,
+  createPartitions,
+  deleteTopics,
+} from '../../controller/topics/change-topics.ts';
+import { createTopics } from '../../controller/topics/create-topics.ts';
+import { purgeTopics, undeleteTopic } from '../../controller/topics/deleted-topics.ts';
+import { noteGrowthEnds } from '../../controller/topics/growths.ts';
+import {
+  beginRestore,
+  finishRestore,
+  noteBackup,
+  restoreMetadata,
+} from '../../controller/topics/restore.ts';
+import { changeStandby } from '../../controller/topics/standby.ts';
+import { askedBy } from '../../model/caller.ts';
+
+function electionText({ isUnclean, withoutWitness }: ElectionRequest): string {
+  if (withoutWitness) return 'going on without a witness';
+  return isUnclean ? 'an unclean election' : 'the preferred leaders';
+}
+
+const always = (): boolean => true;
+const never = (): boolean => false;
+const ifOnlyChecked = (_: unknown, validateOnly = false): boolean => validateOnly;
+
+/**
+ * All operations of the controller. Each entry defines the local call, the forwarded call, and the
+ * method of `varve.internal.v1.ControllerService`. A new operation needs an entry here, and an
+ * `AdminCall` in `ControllerApi`.
+ */
+export const operations: {
+  readonly [Name in OperationName]: Operation<ArgumentsOf<Name>, ResultOf<Name>>;
+} = {
+  createTopics: {
+    isRepeatable: ifOnlyChecked,
+    isReadBack: true,
+    run: ({ controller }, newTopics, validateOnly = false) =>
+      controller.plan(validateOnly, (plan, context) => {
+        const created = createTopics(plan, newTopics, context);
+        // Nothing was created, so the drawn id belongs to no topic.
+        return validateOnly ? created.map(({ topicId: _, ...topic }) => topic) : created;
+      }),
+  },
+  deleteTopics: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller }, choices, kept) =>
+      controller.plan(false, (plan) => deleteTopics(plan, choices, kept)),
+  },
+  undeleteTopic: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan, context) => undeleteTopic(plan, request, context)),
+  },
+  purgeTopics: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller }, request) => controller.plan(false, (plan) => purgeTopics(plan, request)),
+  },
+  createPartitions: {
+    isRepeatable: ifOnlyChecked,
+    isReadBack: true,
+    run: ({ controller, caller }, more, validateOnly = false) =>
+      controller.plan(
+        validateOnly,
+        (plan, context) => createPartitions(plan, more, context),
+        askedBy(caller),
+      ),
+  },
+  alterTopicConfigs: {
+    isRepeatable: ifOnlyChecked,
+    isReadBack: true,
+    run: ({ controller, caller }, changes, validateOnly = false) =>
+      controller.plan(
+        validateOnly,
+        (plan, { configRules }) => alterTopicConfigs(plan, changes, configRules),
+        askedBy(caller),
+      ),
+  },
+  alterGroupConfigs: {
+    isRepeatable: ifOnlyChecked,
+    isReadBack: true,
+    run: ({ controller, caller }, changes, validateOnly = false) =>
+      controller.plan(
+        validateOnly,
+        (plan, context) => alterGroupConfigs(plan, changes, context),
+        askedBy(caller),
+      ),
+  },
+  alterBrokerConfigs: {
+    isRepeatable: ifOnlyChecked,
+    isReadBack: true,
+    run: ({ controller, caller }, changes, validateOnly = false) =>
+      controller.plan(validateOnly, (plan) => alterBrokerConfigs(plan, changes), askedBy(caller)),
+  },
+  registerBroker: {
+    isRepeatable: always,
+    waitsForController: true,
+    run: ({ controller, quorum }, registration) => registerNode(controller, quorum, registration),
+  },
+  heartbeat: {
+    isRepeatable: always,
+    async run({ controller }, beat) {
+      const response = await controller.respondToHeartbeat(beat);
+      const events = controller.events?.after(beat.lastEventId ?? Number.POSITIVE_INFINITY) ?? [];
+      return events.length === 0 ? response : { ...response, news: { events } };
+    },
+  },
+  changeIsr: {
+    // The controller refuses a repeated change, and that response would hide the result of the
+    // first.
+    isRepeatable: never,
+    // A leader asks for no other change meanwhile, so one lost call would keep its partitions below
+    // their minimum.
+    timeoutMs: 5_000,
+    run: ({ controller }, request) =>
+      controller.write(
+        (image) => changeIsr(image, request, controller.leaving),
+        'a move to other brokers has ended',
+      ),
+  },
+  handOver: {
+    isRepeatable: always,
+    run: ({ controller }, leader, all) =>
+      controller.plan(
+        false,
+        (plan) => handOver(plan, leader, all),
+        `broker ${leader} has returned from a crash, and other replicas have newer logs`,
+      ),
+  },
+  allocateProducerIds: {
+    // If the response is lost, its ids simply stay unused.
+    isRepeatable: always,
+    // Each retry needs a commit of its own, so on slow disks no short attempt would ever succeed.
+    attemptMs: 10_000,
+    run: ({ controller }, count) => controller.write((image) => allocateProducerIds(image, count)),
+  },
+  reassignPartitions: {
+    // Repeating a move changes nothing.
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller, caller }, request, validateOnly = false) =>
+      controller.plan(
+        validateOnly,
+        (plan) => reassignPartitions(plan, request),
+        askedBy(caller, 'a move of replicas'),
+      ),
+  },
+  electLeaders: {
+    isRepeatable: ({ isUnclean, withoutWitness }) => !isUnclean && !withoutWitness,
+    isReadBack: true,
+    run: ({ controller, caller }, request) =>
+      controller.plan(
+        false,
+        (plan) => electLeaders(plan, request),
+        askedBy(caller, electionText(request)),
+      ),
+  },
+  unregisterBroker: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller, quorum, caller }, id) =>
+      removeNode(controller, quorum, id, askedBy(caller)),
+  },
+  upgradeCluster: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller }, validateOnly = false, level) =>
+      controller.plan(validateOnly, (plan) => upgradeCluster(plan, level, controller.files)),
+  },
+  replaceBroker: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller, quorum }, id) => giveUpNode(controller, quorum, id),
+  },
+  beginPartitionAnew: {
+    isRepeatable: ({ validateOnly }) => validateOnly,
+    isReadBack: true,
+    run: ({ controller, caller }, request) =>
+      controller.plan(
+        request.validateOnly,
+        (plan) => recreatePartition(plan, request),
+        askedBy(caller, 'an empty partition'),
+      ),
+  },
+  createQueue: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller, caller }, request) =>
+      controller.plan(
+        request.validateOnly,
+        (plan, context) => createQueue(plan, request, context, caller),
+        askedBy(caller, 'a queue'),
+      ),
+  },
+  alterQueue: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller, caller }, request) =>
+      controller.plan(
+        request.validateOnly,
+        (plan, context) => alterQueue(plan, request, context, caller),
+        askedBy(caller, 'a change of a queue'),
+      ),
+  },
+  resetQueue: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller, caller }, request) =>
+      controller.plan(request.validateOnly, (plan) => resetQueue(plan, request), askedBy(caller)),
+  },
+  deleteQueue: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller }, { name }) => controller.plan(false, (plan) => deleteQueue(plan, name)),
+  },
+  changeShareGroup: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller, caller }, request) =>
+      controller
+        .plan(
+          false,
+          (plan, context) => changeShareGroup(plan, request, context),
+          askedBy(caller, 'a change of a share group'),
+        )
+        .then(() => ({})),
+  },
+  noteSettledLetters: {
+    isRepeatable: always,
+    isReadBack: true,
+    // All other redrives of the queue wait meanwhile.
+    timeoutMs: 5_000,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan) => {
+        noteSettledLetters(plan, request);
+        return {};
+      }),
+  },
+  noteGrowthEnds: {
+    isRepeatable: always,
+    isReadBack: true,
+    timeoutMs: 5_000,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan) => noteGrowthEnds(plan, request)).then(() => ({})),
+  },
+  changeTiers: {
+    isRepeatable: always,
+    isReadBack: true,
+    timeoutMs: 5_000,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan) => changeTiers(plan, request)).then(() => ({})),
+  },
+  // A late repeat of these could undo a revocation, or the other way round.
+  createAcls: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller }, { acls }) =>
+      controller.plan(false, (plan, { config }) => ({
+        results: createRequestedAcls(plan, acls, config.access?.mode),
+      })),
+  },
+  deleteAcls: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller }, { filters }) =>
+      controller.plan(false, (plan) => ({ results: deleteAcls(plan, filters) })),
+  },
+  alterUsers: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller }, { changes }) =>
+      controller.plan(false, (plan) => ({ results: alterUsers(plan, changes) })),
+  },
+  alterQuotas: {
+    isRepeatable: ({ validateOnly }) => validateOnly,
+    isReadBack: true,
+    run: ({ controller }, { changes, validateOnly }) =>
+      controller.plan(validateOnly, (plan) => ({ results: alterQuotas(plan, changes) })),
+  },
+  noteBackup: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan) => noteBackup(plan, request)).then(() => ({})),
+  },
+  beginRestore: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan, context) => ({
+        topicId: beginRestore(plan, request, context),
+      })),
+  },
+  restoreMetadata: {
+    isRepeatable: never,
+    isReadBack: true,
+    run: ({ controller, caller }, request) =>
+      controller
+        .plan(false, (plan) => restoreMetadata(plan, request), askedBy(caller, 'a restore'))
+        .then(() => ({})),
+  },
+  finishRestore: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan) => finishRestore(plan, request)).then(() => ({})),
+  },
+  changeStandby: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan, context) => ({
+        changed: changeStandby(plan, request, context),
+      })),
+  },
+  applyAccessFile: {
+    isRepeatable: always,
+    waitsForController: true,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan) => ({ isApplied: applyAccessFile(plan, request) })),
+  },
+  offerSettings: {
+    isRepeatable: always,
+    waitsForController: true,
+    run: ({ controller }, { nodeId, settings }) =>
+      controller.plan(
+        false,
+        (plan) => {
+          takeControllerFile(plan, controller.files?.own ?? new Map());
+          takeNodeFile(plan, new Map(settings.map(({ key, value = '' }) => [key, value])));
+          return {};
+        },
+        `node ${nodeId} was started with this setting`,
+      ),
+  },
+  currentPosition: {
+    isRepeatable: always,
+    waitsForController: true,
+    run: ({ controller }) => controller.committedPosition(),
+  },
+  describeQuorum: {
+    isRepeatable: always,
+    run: ({ quorum }) => quorum.describeQuorum(),
+    // Without a leader, the missing leader is exactly what the caller wants to see.
+    withoutController: {
+      afterMs: 5_000,
+      respond: ({ quorum }) => ({ ...quorum.here, leaderId: null }),
+    },
+  },
+  addVoter: {
+    isRepeatable: never,
+    run: ({ controller, quorum }, id) =>
+      changeVoters(controller, quorum, id, () => quorum.addVoter(id)),
+  },
+  removeVoter: {
+    isRepeatable: never,
+    run: ({ controller, quorum }, id, force) => removeVoter(controller, quorum, id, force),
+  },
+  transferLeadership: {
+    // If the response was lost, the node leads already, and the repetition succeeds.
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ quorum }, to) => quorum.transferLeadership(to),
+  },
+};
+
+/** Maps every operation to a value under the same name. */
+export const mapOperations = <Mapped extends { readonly [Name in OperationName]: unknown }>(
+  map: (name: OperationName, operation: Operation<readonly unknown[], unknown>) => unknown,
+): Mapped =>
+  Object.fromEntries(
+    Object.entries(operations).map(([name, operation]) => [
+      name,
+      map(name as OperationName, operation),
+    ]),
+  ) as Mapped;

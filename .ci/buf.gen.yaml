@@ -1,5 +1,5 @@
 # `npm run generate` writes the TypeScript types of these files, in the form that
-# src/rpc/protobuf/proto-codec.ts decodes. Those of the other files come with their codecs,
+# src/base/rpc/protobuf/proto-codec.ts decodes. Those of the other files come with their codecs,
 # from .ci/codecs.
 version: v2
 inputs:
@@ -27,7 +27,7 @@ inputs:
       - proto/varve/internal/v1/tier.proto
 plugins:
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
-    out: src/rpc/generated
+    out: src/base/rpc/generated
     opt:
       - onlyTypes=true
       - useReadonlyTypes=true

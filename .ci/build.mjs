@@ -13,7 +13,7 @@ import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build } from 'vite';
-import { pageFiles } from '../src/console/page-files.ts';
+import { pageFiles } from '../src/tools/console/page-files.ts';
 import { codeSplitting } from './build/chunks.mjs';
 import { copyDeclarations } from './build/declarations.mjs';
 import { portable, WASM_CODECS } from './build/portable.mjs';
@@ -36,7 +36,7 @@ const page = JSON.stringify(await pageFiles());
 const consolePage = {
   name: 'console-page',
   load: (id) =>
-    id.endsWith('/src/console/page-files.ts')
+    id.endsWith('/src/tools/console/page-files.ts')
       ? `export const pageFiles = async () => (${page});`
       : null,
 };

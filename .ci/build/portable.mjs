@@ -44,12 +44,12 @@ export function portable(root) {
     resolveId: (id) =>
       id.startsWith('lazy:') ? { id: `../lazy/${id.slice(5)}`, external: true } : null,
     load(id) {
-      if (!id.endsWith('/src/rpc/protobuf/proto-text.ts')) return null;
+      if (!id.endsWith('/src/base/rpc/protobuf/proto-text.ts')) return null;
       const texts = JSON.stringify(protoTexts(join(root, 'proto')));
       return `const texts = ${texts};\nexport const protoText = (file) => texts[file];`;
     },
     transform(text, id) {
-      const isFirst = id.endsWith('/src/env/supported-node.ts');
+      const isFirst = id.endsWith('/src/base/env/supported-node.ts');
       if (!id.endsWith('.ts') || !(isFirst || text.includes('import.meta'))) return null;
       const code = new RolldownMagicString(text);
       const uses = new RegExp(
@@ -60,6 +60,8 @@ export function portable(root) {
         const instead = name ? replacement(name, id, code) : url ? 'installation.moduleUrl' : ';';
         code.overwrite(index, index + use.length, instead);
       }
+      // In the package, every module is one folder below dist/.
+      if (id.endsWith('/proto-directory.ts')) code.replace('../../../proto', '../../proto');
       const left = /import\.meta|createRequire/.exec(code.toString());
       if (left !== null) throw new Error(`${id} uses ${left[0]} in a way that no bundle can keep`);
       code.append(`\nimport * as installation from ${JSON.stringify(installation)};`);

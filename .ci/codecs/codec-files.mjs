@@ -6,16 +6,16 @@ import { fieldCode } from './field-code.mjs';
 
 /** What generated code needs of the hand-written code. */
 const RUNTIME = {
-  CorruptError: { file: 'src/codec/reader.ts' },
-  EncodedEntries: { file: 'src/rpc/protobuf/encoded-entries.ts' },
-  Entries: { file: 'src/rpc/protobuf/encoded-entries.ts', isType: true },
-  emptyMessage: { file: 'src/rpc/protobuf/protobuf.ts' },
-  GeneratedMessage: { file: 'src/rpc/protobuf/generated-codec.ts', isType: true },
-  Layout: { file: 'src/rpc/protobuf/protobuf-writer.ts', isType: true },
-  NO_BYTES: { file: 'src/rpc/protobuf/protobuf.ts' },
-  NO_ENTRIES: { file: 'src/rpc/protobuf/encoded-entries.ts' },
-  ProtobufReader: { file: 'src/rpc/protobuf/protobuf.ts', isType: true },
-  ProtobufWriter: { file: 'src/rpc/protobuf/protobuf-writer.ts', isType: true },
+  CorruptError: { file: 'src/base/codec/reader.ts' },
+  EncodedEntries: { file: 'src/base/rpc/protobuf/encoded-entries.ts' },
+  Entries: { file: 'src/base/rpc/protobuf/encoded-entries.ts', isType: true },
+  emptyMessage: { file: 'src/base/rpc/protobuf/protobuf.ts' },
+  GeneratedMessage: { file: 'src/base/rpc/protobuf/generated-codec.ts', isType: true },
+  Layout: { file: 'src/base/rpc/protobuf/protobuf-writer.ts', isType: true },
+  NO_BYTES: { file: 'src/base/rpc/protobuf/protobuf.ts' },
+  NO_ENTRIES: { file: 'src/base/rpc/protobuf/encoded-entries.ts' },
+  ProtobufReader: { file: 'src/base/rpc/protobuf/protobuf.ts', isType: true },
+  ProtobufWriter: { file: 'src/base/rpc/protobuf/protobuf-writer.ts', isType: true },
 };
 
 const indented = (lines) => lines.map((line) => `  ${line}`);
@@ -115,7 +115,7 @@ class CodecFile {
   }
 
   sizeFunction(name) {
-    return this.import({ file: 'src/rpc/protobuf/field-sizes.ts', name });
+    return this.import({ file: 'src/base/rpc/protobuf/field-sizes.ts', name });
   }
 
   #importLine(file, names) {

@@ -1,14 +1,7 @@
 // Which messages get generated codecs, and what their `.proto` files cannot say: the limits of single
 // fields, and the form in which the code wants a field. The limits of a whole message stand beside its
-// method. src/rpc/README.md explains each rule.
-import {
-  MAX_ADDRESS_BYTES,
-  MAX_CLUSTER_ID_BYTES,
-  MAX_DETAIL_BYTES,
-  MAX_DIRECTORY_ID_BYTES,
-  MAX_PROCESS_ID_BYTES,
-  MAX_SETTING_BYTES,
-} from '../../src/quorum/text-limits.ts';
+// method. src/base/rpc/README.md explains each rule.
+
 import {
   MAX_CLAIMS,
   MAX_CURSOR_BYTES,
@@ -16,18 +9,26 @@ import {
   MAX_FRAME_TEXT_BYTES,
   MAX_HEADERS,
   MAX_NAME_BYTES,
-} from '../../src/rpc/api/message-limits.ts';
+} from '../../src/base/rpc/api/message-limits.ts';
+import {
+  MAX_ADDRESS_BYTES,
+  MAX_CLUSTER_ID_BYTES,
+  MAX_DETAIL_BYTES,
+  MAX_DIRECTORY_ID_BYTES,
+  MAX_PROCESS_ID_BYTES,
+  MAX_SETTING_BYTES,
+} from '../../src/core/quorum/text-limits.ts';
 
 /** Names what a source file exports. */
 const exportOf = (file) => (name) => ({ file, name });
-const ids = exportOf('src/model/ids.ts');
-const replicate = exportOf('src/replication/replicate-fields.ts');
+const ids = exportOf('src/base/model/ids.ts');
+const replicate = exportOf('src/core/replication/replicate-fields.ts');
 
 const entries = { max: MAX_ENTRIES };
 const recurs = { recurs: true };
 const required = { required: true };
 const orNegative = { negativeIsUnset: true };
-const topicId = { decode: exportOf('src/rpc/api/topic-id.ts')('topicIdIn') };
+const topicId = { decode: exportOf('src/base/rpc/api/topic-id.ts')('topicIdIn') };
 const offset = { type: ids('Offset'), decode: ids('offset') };
 const nodeId = { type: ids('NodeId'), decode: ids('nodeId') };
 const epoch = { type: ids('LeaderEpoch'), decode: ids('leaderEpoch') };
@@ -40,12 +41,12 @@ const cursor = { max: MAX_CURSOR_BYTES };
 
 export const files = {
   'varve/v1/error.proto': {
-    folder: 'src/rpc/generated/varve/v1',
+    folder: 'src/base/rpc/generated/varve/v1',
     hasTypes: true,
   },
 
   'varve/v1/log.proto': {
-    folder: 'src/rpc/generated/varve/v1',
+    folder: 'src/base/rpc/generated/varve/v1',
     roots: ['ProduceRequest', 'ProduceResponse', 'FetchRequest', 'FetchResponse'],
     enums: ['Acks', 'IsolationLevel'],
     names: { Record: 'PlainRecord', Header: 'PlainHeader' },
@@ -81,7 +82,7 @@ export const files = {
   },
 
   'varve/v1/key.proto': {
-    folder: 'src/rpc/generated/varve/v1',
+    folder: 'src/base/rpc/generated/varve/v1',
     hasTypes: true,
     heapObjects: 2,
     roots: ['AppendRequest', 'AppendResponse', 'ReadKeyRequest', 'ReadKeyResponse'],
@@ -97,7 +98,7 @@ export const files = {
   },
 
   'varve/v1/queue.proto': {
-    folder: 'src/rpc/generated/varve/v1',
+    folder: 'src/base/rpc/generated/varve/v1',
     heapObjects: 2,
     roots: ['WorkRequest', 'WorkResponse'],
     enums: ['AcknowledgeType'],
@@ -118,7 +119,7 @@ export const files = {
   },
 
   'varve/v1/schedule.proto': {
-    folder: 'src/rpc/generated/varve/v1',
+    folder: 'src/base/rpc/generated/varve/v1',
     hasTypes: true,
     heapObjects: 2,
     roots: ['ScheduleRequest'],
@@ -129,7 +130,7 @@ export const files = {
   },
 
   'varve/records/v1/records.proto': {
-    folder: 'src/rpc/generated/varve/records/v1',
+    folder: 'src/base/rpc/generated/varve/records/v1',
     hasTypes: true,
     heapObjects: 2,
     roots: ['SendRequest', 'SendResponse', 'ReadResponse', 'ConsumeResponse', 'TakeResponse'],
@@ -145,7 +146,7 @@ export const files = {
   },
 
   'varve/internal/v1/multiplex.proto': {
-    folder: 'src/rpc/generated/varve/internal/v1',
+    folder: 'src/base/rpc/generated/varve/internal/v1',
     roots: ['CarrierFrame'],
     enums: ['FrameKind'],
     fields: {
@@ -161,7 +162,7 @@ export const files = {
   },
 
   'varve/internal/v1/replication.proto': {
-    folder: 'src/replication/generated',
+    folder: 'src/core/replication/generated',
     roots: ['ReplicateRequest', 'ReplicateResponse'],
     fields: {
       ReplicateRequest: {
@@ -204,7 +205,7 @@ export const files = {
   },
 
   'varve/internal/v1/raft.proto': {
-    folder: 'src/quorum/generated',
+    folder: 'src/core/quorum/generated',
     roots: [
       'ExchangeRequest',
       'Frame',

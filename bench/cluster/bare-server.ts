@@ -1,6 +1,6 @@
 // Answers each `Consume` with the same ready bytes. No node can serve a caller faster on grpc-js.
 import { Server, ServerCredentials, type sendUnaryData } from '@grpc/grpc-js';
-import { recordMethods } from '../../src/rpc/api/record-service.ts';
+import { recordMethods } from '../../src/base/rpc/api/record-service.ts';
 
 const { path, response } = recordMethods.consume;
 const records = Array.from({ length: Number(process.argv[2]) }, (_, offset) => ({

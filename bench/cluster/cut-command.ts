@@ -1,12 +1,12 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Cluster } from '../../src/backup/cluster.ts';
-import { takeCut } from '../../src/backup/cut.ts';
+import { NodeClock } from '../../src/base/env/node-clock.ts';
+import { NodeRandom } from '../../src/base/env/node-random.ts';
+import { NodeTimers } from '../../src/base/env/node-timers.ts';
+import { backupMethods } from '../../src/base/rpc/api/services.ts';
 import { connect } from '../../src/client/main.ts';
-import { NodeClock } from '../../src/env/node-clock.ts';
-import { NodeRandom } from '../../src/env/node-random.ts';
-import { NodeTimers } from '../../src/env/node-timers.ts';
-import { backupMethods } from '../../src/rpc/api/services.ts';
+import { Cluster } from '../../src/features/backup/cluster.ts';
+import { takeCut } from '../../src/features/backup/cut.ts';
 
 // The part of `varve backup create` that takes the cut, as a child process of `cuts.ts`.
 

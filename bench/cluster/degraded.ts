@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Client, connect } from '../../src/client/main.ts';
-import { controllerSettings } from '../../src/controller/controller-config.ts';
+import { controllerSettings } from '../../src/core/controller/controller-config.ts';
 import { sleep } from '../load/clock.ts';
 import { ClusterNodes, ENTRY, type NodeOptions } from './nodes.ts';
 import { buildRevision } from './pauses.ts';

@@ -1,8 +1,8 @@
 import { globSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { mapLimited } from '../../src/base/env/concurrency.ts';
 import { type Client, connect } from '../../src/client/main.ts';
-import { mapLimited } from '../../src/env/concurrency.ts';
-import { GROUPS_TOPIC } from '../../src/metadata/image.ts';
+import { GROUPS_TOPIC } from '../../src/core/metadata/image.ts';
 import { sleep } from '../load/clock.ts';
 import { Coordinators, GROUP_TOPIC } from './many-groups.ts';
 import type { ClusterNodes } from './nodes.ts';

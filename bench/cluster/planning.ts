@@ -1,7 +1,7 @@
-import { needsOf } from '../../src/controller/repair/needs.ts';
-import { weaknessesOf } from '../../src/controller/repair/weaknesses.ts';
-import { inSlices } from '../../src/env/in-slices.ts';
-import { nodeEnv } from '../../src/env/node-env.ts';
+import { inSlices } from '../../src/base/env/in-slices.ts';
+import { nodeEnv } from '../../src/base/env/node-env.ts';
+import { needsOf } from '../../src/core/controller/repair/needs.ts';
+import { weaknessesOf } from '../../src/core/controller/repair/weaknesses.ts';
 import { GONE_MS, RepairModel } from '../../test/support/repair-model.ts';
 
 const BROKERS = 100;

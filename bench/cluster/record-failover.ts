@@ -1,5 +1,5 @@
-import { brokerSettings } from '../../src/broker/broker-config.ts';
 import { type Client, connect, type Producer } from '../../src/client/main.ts';
+import { brokerSettings } from '../../src/core/broker/broker-config.ts';
 import type { ClusterNodes } from './nodes.ts';
 import type { Wires } from './wires.ts';
 

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
+import { forEachLimited } from '../../src/base/env/concurrency.ts';
+import { NodeRandom } from '../../src/base/env/node-random.ts';
+import { NodeTimers } from '../../src/base/env/node-timers.ts';
+import { storeAt } from '../../src/base/object-store/open-store.ts';
 import { connect } from '../../src/client/main.ts';
-import { forEachLimited } from '../../src/env/concurrency.ts';
-import { NodeRandom } from '../../src/env/node-random.ts';
-import { NodeTimers } from '../../src/env/node-timers.ts';
-import { storeAt } from '../../src/object-store/open-store.ts';
 import { timedPart } from '../load/clock.ts';
 
 const DOWNLOADS_AT_A_TIME = 32;

@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
-import { CHUNK_BYTES, type Chunk, packName } from '../../src/backup/manifest.ts';
-import { NodeRandom } from '../../src/env/node-random.ts';
-import { FolderStore } from '../../src/object-store/folder-store.ts';
-import type { GetOptions, StoredObject } from '../../src/object-store/store.ts';
+import { NodeRandom } from '../../src/base/env/node-random.ts';
+import { FolderStore } from '../../src/base/object-store/folder-store.ts';
+import type { GetOptions, StoredObject } from '../../src/base/object-store/store.ts';
+import { CHUNK_BYTES, type Chunk, packName } from '../../src/features/backup/manifest.ts';
 
 export interface Shape {
   readonly partitions: number;

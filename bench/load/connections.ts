@@ -1,5 +1,5 @@
 import { createHistogram } from 'node:perf_hooks';
-import { BatchBuilder } from '../../src/records/batch-builder.ts';
+import { BatchBuilder } from '../../src/core/records/batch-builder.ts';
 import { emit, serveJob } from '../run/worker.ts';
 import { sleep, type TimedPart, timedPart } from './clock.ts';
 import { KafkaConnection } from './kafka-connection.ts';

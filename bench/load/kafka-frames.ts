@@ -1,4 +1,4 @@
-import { ByteWriter } from '../../src/codec/writer.ts';
+import { ByteWriter } from '../../src/base/codec/writer.ts';
 
 /** Requests of the Kafka protocol, in the last versions without tagged fields, as whole frames. */
 interface Request {

@@ -28,7 +28,7 @@ export interface Window {
 /** A function where it was called: the calls below it are its children. */
 export interface Frame {
   readonly name: string;
-  /** `src/log/log.ts:120`, or what else there is to say; empty for the engine's own. */
+  /** `src/core/log/log.ts:120`, or what else there is to say; empty for the engine's own. */
   readonly place: string;
   /** Time in this very function. */
   readonly selfUs: number;

@@ -1,7 +1,7 @@
 import type { Readable } from 'node:stream';
+import type { Http } from '../base/env/http-request.ts';
+import type { Env } from '../base/env/ports.ts';
 import type { Client, ConnectOptions } from '../client/main.ts';
-import type { Http } from '../env/http-request.ts';
-import type { Env } from '../env/ports.ts';
 import type { RunningServer, StartServerOptions } from '../server/main.ts';
 import type { Output } from './output/output.ts';
 

@@ -1,4 +1,4 @@
-import { Errors } from '../model/errors.ts';
+import { Errors } from '../base/model/errors.ts';
 
 /** How the command `varve` ends; part of its interface, shown by `varve --help`. */
 export const ExitCode = {

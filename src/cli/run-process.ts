@@ -1,5 +1,5 @@
 import { isatty } from 'node:tty';
-import { nodeEnv } from '../env/node-env.ts';
+import { nodeEnv } from '../base/env/node-env.ts';
 import type { CommandContext } from './command-context.ts';
 import { Output } from './output/output.ts';
 import { tuneHeap } from './process/heap-tuning.ts';
@@ -30,7 +30,7 @@ export async function runProcess(): Promise<void> {
       return await connect(options);
     },
     http: async (request) => {
-      const { nodeHttp } = await import('../env/http-request.ts');
+      const { nodeHttp } = await import('../base/env/http-request.ts');
       return await nodeHttp(request);
     },
     startServer: async (options) => {

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
 import { CommanderError } from 'commander';
+import { printable } from '../base/model/printable.ts';
 import { errorText } from '../client/error-text.ts';
-import { printable } from '../model/printable.ts';
 import type { CommandContext } from './command-context.ts';
 import { ExitCode, exitCodeOf, Interrupted } from './exit-code.ts';
 import { OutputClosedError } from './output/output.ts';

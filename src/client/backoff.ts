@@ -1,5 +1,5 @@
-import { type Backoff, backoffMs } from '../env/backoff.ts';
-import type { Random } from '../env/ports.ts';
+import { type Backoff, backoffMs } from '../base/env/backoff.ts';
+import type { Random } from '../base/env/ports.ts';
 
 export const BETWEEN_ATTEMPTS: Backoff = { firstMs: 50, maxMs: 500, factor: 1.5 };
 

@@ -1,7 +1,7 @@
-import type { Env } from '../env/ports.ts';
-import type { UncaughtErrors } from '../env/uncaught-errors.ts';
-import type { TopicPartition } from '../model/ids.ts';
-import type { RecordHeader } from '../records/record.ts';
+import type { Env } from '../base/env/ports.ts';
+import type { UncaughtErrors } from '../base/env/uncaught-errors.ts';
+import type { TopicPartition } from '../base/model/ids.ts';
+import type { RecordHeader } from '../core/records/record.ts';
 import type { ConsumedBatch, ConsumerRecord } from './api/records.ts';
 import type { Puller } from './consumer/pull-iterator.ts';
 

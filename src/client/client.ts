@@ -1,5 +1,5 @@
-import type { TlsOptions, Transport } from '../rpc/transport.ts';
-import { silentLogger } from '../telemetry/logger.ts';
+import type { TlsOptions, Transport } from '../base/rpc/transport.ts';
+import { silentLogger } from '../base/telemetry/logger.ts';
 import { createAdmin } from './admin/admin.ts';
 import { AdminCalls } from './admin/admin-calls.ts';
 import { QueueAdmin } from './admin/queue-admin.ts';

@@ -1,4 +1,4 @@
-import { orAbort } from '../env/abortable.ts';
+import { orAbort } from '../base/env/abortable.ts';
 
 /** Runs a `close` once, however often it is called. The signal of any call ends its wait. */
 export class Closing {

@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../env/ports.ts';
+import type { Timer, Timers } from '../base/env/ports.ts';
 import { unwatchAbort, watchAbort } from './abort-watch.ts';
 import { VarveError } from './errors.ts';
 import { Slots } from './slots.ts';

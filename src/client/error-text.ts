@@ -1,4 +1,4 @@
-import { partsOf } from '../model/error-parts.ts';
+import { partsOf } from '../base/model/error-parts.ts';
 
 /** Node's errors of a connection end with its address. */
 const CONNECT_ERROR = /(connect E[A-Z]+) (\S+:\d+)\b/g;

@@ -1,9 +1,9 @@
-import { withHowToConfirm } from '../model/confirmation.ts';
-import { withParts } from '../model/error-parts.ts';
-import { type ErrorName, Errors, type ProtocolError } from '../model/errors.ts';
-import { errorOfRpcStatus, fromErrorMessage } from '../rpc/error-message.ts';
-import type { Error as ErrorMessage } from '../rpc/generated/varve/v1/error.ts';
-import { RpcError, type RpcStatus } from '../rpc/transport.ts';
+import { withHowToConfirm } from '../base/model/confirmation.ts';
+import { withParts } from '../base/model/error-parts.ts';
+import { type ErrorName, Errors, type ProtocolError } from '../base/model/errors.ts';
+import { errorOfRpcStatus, fromErrorMessage } from '../base/rpc/error-message.ts';
+import type { Error as ErrorMessage } from '../base/rpc/generated/varve/v1/error.ts';
+import { RpcError, type RpcStatus } from '../base/rpc/transport.ts';
 
 /** Codes of errors that no broker answers: the client itself makes them. */
 const clientCodes = {

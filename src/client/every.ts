@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../env/ports.ts';
+import type { Timer, Timers } from '../base/env/ports.ts';
 
 /** More calls in one turn would hold up the event loop of a node that drives many members. */
 const MAX_CALLS_OF_TIMER = 512;

@@ -1,5 +1,5 @@
-import type { RecordHeader } from '../records/record.ts';
-import { toBuffer } from '../rpc/plain-bytes.ts';
+import { toBuffer } from '../base/rpc/plain-bytes.ts';
+import type { RecordHeader } from '../core/records/record.ts';
 
 // The application gets all bytes as a `Buffer`. `toString()` of a plain `Uint8Array` lists numbers,
 // which would pass for a key or a text.

@@ -1,4 +1,4 @@
-import { orAbort } from '../env/abortable.ts';
+import { orAbort } from '../base/env/abortable.ts';
 
 /**
  * For what an application's own code returns. `instanceof` would miss a promise of another realm,

@@ -1,4 +1,4 @@
-import { type AsyncScope, currentScopes } from '../env/async-scopes.ts';
+import { type AsyncScope, currentScopes } from '../base/env/async-scopes.ts';
 import { closedError } from './errors.ts';
 
 /** The call of a scope that would count as done if it returned now. */

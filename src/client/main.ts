@@ -1,15 +1,15 @@
 // biome-ignore-all lint/performance/noBarrelFile: this is what `varve/client` exports
 
-import '../env/supported-node.ts';
+import '../base/env/supported-node.ts';
 
-export type { CompressionName } from '../codec/compression.ts';
-export type { Acl, AclFilter, Operation, Resource, Right } from '../model/acl.ts';
-export type { ErrorName } from '../model/errors.ts';
-export type { Grant, Names } from '../model/grants.ts';
-export type { TopicPartition } from '../model/ids.ts';
-export type { UnfinishedJobs } from '../model/unfinished-jobs.ts';
-export type { RecordHeader } from '../records/record.ts';
-export type { LogFields, Logger } from '../telemetry/logger.ts';
+export type { CompressionName } from '../base/codec/compression.ts';
+export type { Acl, AclFilter, Operation, Resource, Right } from '../base/model/acl.ts';
+export type { ErrorName } from '../base/model/errors.ts';
+export type { Grant, Names } from '../base/model/grants.ts';
+export type { TopicPartition } from '../base/model/ids.ts';
+export type { UnfinishedJobs } from '../base/model/unfinished-jobs.ts';
+export type { LogFields, Logger } from '../base/telemetry/logger.ts';
+export type { RecordHeader } from '../core/records/record.ts';
 export type { Admin } from './api/admin.ts';
 export type {
   AccessChange,

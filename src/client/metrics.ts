@@ -1,5 +1,5 @@
 import type * as OpenTelemetry from '@opentelemetry/api';
-import type { Clock } from '../env/ports.ts';
+import type { Clock } from '../base/env/ports.ts';
 import type { Call, LagSource, Metrics } from './client-env.ts';
 import { apiFor, attributesOf, errorTypeOf } from './opentelemetry.ts';
 

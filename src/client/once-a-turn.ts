@@ -1,4 +1,4 @@
-import type { Timers } from '../env/ports.ts';
+import type { Timers } from '../base/env/ports.ts';
 
 /** Returns a function that schedules `work` for the end of this turn of the event loop, once. */
 export function onceATurn(timers: Timers, work: () => void): () => void {

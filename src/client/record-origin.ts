@@ -1,4 +1,4 @@
-import type { RecordHeader } from '../records/record.ts';
+import type { RecordHeader } from '../core/records/record.ts';
 
 // `{ ...record, topic }` and `{ ...record, partition: 3 }` have the same fields. To tell them
 // apart, a record that was read notes its partition on its list of headers, which a spread passes

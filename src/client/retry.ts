@@ -1,6 +1,6 @@
-import { delay } from '../env/abortable.ts';
-import { type Backoff, backoffMs } from '../env/backoff.ts';
-import type { Env } from '../env/ports.ts';
+import { delay } from '../base/env/abortable.ts';
+import { type Backoff, backoffMs } from '../base/env/backoff.ts';
+import type { Env } from '../base/env/ports.ts';
 import { BETWEEN_ATTEMPTS } from './backoff.ts';
 
 /** A broker that lags may not know a new topic or queue yet, so its word is not final at once. */

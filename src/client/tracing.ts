@@ -1,5 +1,5 @@
 import type * as OpenTelemetry from '@opentelemetry/api';
-import type { RecordHeader } from '../records/record.ts';
+import type { RecordHeader } from '../core/records/record.ts';
 import type { ConsumedBatch } from './api/records.ts';
 import type { AnyRecord, Call, Tracing } from './client-env.ts';
 import type { Puller } from './consumer/pull-iterator.ts';

@@ -1,4 +1,4 @@
-import type { Clock, Timers } from '../env/ports.ts';
+import type { Clock, Timers } from '../base/env/ports.ts';
 
 /** Reading the clock costs about as much as writing a short record. */
 const MAX_SHARED = 16;

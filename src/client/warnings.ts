@@ -1,7 +1,7 @@
-import type { Warning } from '../model/client-warnings.ts';
-import { printable, printableBlock } from '../model/printable.ts';
-import { stackTraceOf } from '../model/stack-trace.ts';
-import { type LogFields, type Logger, silentLogger } from '../telemetry/logger.ts';
+import type { Warning } from '../base/model/client-warnings.ts';
+import { printable, printableBlock } from '../base/model/printable.ts';
+import { stackTraceOf } from '../base/model/stack-trace.ts';
+import { type LogFields, type Logger, silentLogger } from '../base/telemetry/logger.ts';
 import { VarveError } from './errors.ts';
 
 /** The application's logger, as the client may use it: only for warnings that the manual lists. */

@@ -1,5 +1,5 @@
-import type { Env } from '../env/ports.ts';
-import { onceEvery } from '../telemetry/once-every.ts';
+import type { Env } from '../base/env/ports.ts';
+import { onceEvery } from '../base/telemetry/once-every.ts';
 import { handled, isPromise } from './is-promise.ts';
 import type { Decoder } from './serializer.ts';
 import type { ClientLogger } from './warnings.ts';

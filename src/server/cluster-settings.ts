@@ -1,18 +1,18 @@
-import { accessSettings, isModeNamed, unnamedModeAdvice } from '../access/access-config.ts';
-import { type GivenSettings, parseSettings } from '../config/parse-settings.ts';
-import { SettingError } from '../config/setting.ts';
-import { consoleSettings } from '../console/console-config.ts';
+import { type GivenSettings, parseSettings } from '../base/config/parse-settings.ts';
+import { SettingError } from '../base/config/setting.ts';
+import { nodeCaller } from '../base/model/caller.ts';
+import { type Problem, problem } from '../base/model/problems.ts';
+import { accessSettings, isModeNamed, unnamedModeAdvice } from '../core/access/access-config.ts';
 import {
   differencesOf,
   type FileValues,
   fileValuesOf,
   ownsSettings,
   takenValue,
-} from '../controller/settings/node-files.ts';
-import { loginSettings } from '../login/login-config.ts';
-import type { MetadataImage } from '../metadata/image.ts';
-import { nodeCaller } from '../model/caller.ts';
-import { type Problem, problem } from '../model/problems.ts';
+} from '../core/controller/settings/node-files.ts';
+import { loginSettings } from '../core/login/login-config.ts';
+import type { MetadataImage } from '../core/metadata/image.ts';
+import { consoleSettings } from '../tools/console/console-config.ts';
 import type { MetadataNode } from './metadata-node.ts';
 
 const { key: MODE } = accessSettings.mode;

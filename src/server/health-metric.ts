@@ -1,8 +1,8 @@
-import { withTimeout } from '../env/abortable.ts';
-import type { Clock, Timers } from '../env/ports.ts';
-import { type Problem, problemKinds } from '../model/problems.ts';
-import type { Logger } from '../telemetry/logger.ts';
-import type { Family, Gauge, Metrics } from '../telemetry/metrics.ts';
+import { withTimeout } from '../base/env/abortable.ts';
+import type { Clock, Timers } from '../base/env/ports.ts';
+import { type Problem, problemKinds } from '../base/model/problems.ts';
+import type { Logger } from '../base/telemetry/logger.ts';
+import type { Family, Gauge, Metrics } from '../base/telemetry/metrics.ts';
 
 /** A check calls every broker, and scrapes need no login. */
 const MIN_PAUSE_MS = 10_000;

@@ -1,24 +1,24 @@
-import '../env/supported-node.ts';
+import '../base/env/supported-node.ts';
 import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { useNativeCrc32c } from '../codec/crc32c.ts';
-import { type GivenSettings, parseSettings } from '../config/parse-settings.ts';
-import { nodeEnv } from '../env/node-env.ts';
-import { logSettings } from '../log/log-config.ts';
-import { requireRunningTimers } from '../rpc/grpc/grpc-library.ts';
-import { GrpcTransport } from '../rpc/grpc/grpc-transport.ts';
-import type { Logger } from '../telemetry/logger.ts';
-import { pinoLogger } from '../telemetry/pino-logger.ts';
-import { PrometheusMetrics } from '../telemetry/prometheus-metrics.ts';
-import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
+import { useNativeCrc32c } from '../base/codec/crc32c.ts';
+import { type GivenSettings, parseSettings } from '../base/config/parse-settings.ts';
+import { nodeEnv } from '../base/env/node-env.ts';
+import { requireRunningTimers } from '../base/rpc/grpc/grpc-library.ts';
+import { GrpcTransport } from '../base/rpc/grpc/grpc-transport.ts';
+import type { Logger } from '../base/telemetry/logger.ts';
+import { pinoLogger } from '../base/telemetry/pino-logger.ts';
+import { PrometheusMetrics } from '../base/telemetry/prometheus-metrics.ts';
+import { unfailingLogger } from '../base/telemetry/unfailing-logger.ts';
+import { logSettings } from '../core/log/log-config.ts';
 import { fitMemory, fitState } from './memory-limit.ts';
 import { processMemory } from './process-memory.ts';
 import { Server } from './server.ts';
 import { openFileLimit, writersWithin } from './storage/open-files.ts';
 
-export type { GivenSetting, GivenSettings } from '../config/parse-settings.ts';
-export type { LogFields, Logger } from '../telemetry/logger.ts';
+export type { GivenSetting, GivenSettings } from '../base/config/parse-settings.ts';
+export type { LogFields, Logger } from '../base/telemetry/logger.ts';
 
 /** Options with which a process starts a node. */
 export interface StartServerOptions {

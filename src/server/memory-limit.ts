@@ -1,12 +1,12 @@
-import { brokerSettings } from '../broker/broker-config.ts';
-import { type GivenSettings, parseSettings } from '../config/parse-settings.ts';
-import type { Setting } from '../config/setting.ts';
-import { gatewaySettings } from '../gateway/gateway-config.ts';
-import { grpcSettings } from '../grpc/grpc-config.ts';
-import { kafkaSettings } from '../kafka/kafka-config.ts';
-import { logSettings } from '../log/log-config.ts';
-import type { Logger } from '../telemetry/logger.ts';
-import { tierSettings } from '../tier/tier-config.ts';
+import { gatewaySettings } from '../api/gateway/gateway-config.ts';
+import { grpcSettings } from '../api/grpc/grpc-config.ts';
+import { kafkaSettings } from '../api/kafka/kafka-config.ts';
+import { type GivenSettings, parseSettings } from '../base/config/parse-settings.ts';
+import type { Setting } from '../base/config/setting.ts';
+import type { Logger } from '../base/telemetry/logger.ts';
+import { brokerSettings } from '../core/broker/broker-config.ts';
+import { logSettings } from '../core/log/log-config.ts';
+import { tierSettings } from '../features/tiers/tier-config.ts';
 import type { ProcessMemory } from './process-memory.ts';
 import { stateSettings } from './state-config.ts';
 

@@ -1,7 +1,7 @@
-import { countLagging, mayAwaitNode } from '../metadata/partition-health.ts';
-import { Errors } from '../model/errors.ts';
-import { partitionName } from '../model/ids.ts';
-import type { ReplicaManager } from '../replication/replica-manager.ts';
+import { Errors } from '../base/model/errors.ts';
+import { partitionName } from '../base/model/ids.ts';
+import { countLagging, mayAwaitNode } from '../core/metadata/partition-health.ts';
+import type { ReplicaManager } from '../core/replication/replica-manager.ts';
 import type { Readiness } from './listeners/http.ts';
 
 /** `/readyz` names at most this many partitions. */

@@ -1,4 +1,4 @@
-import { type SettingGroup, setting } from '../config/setting.ts';
+import { type SettingGroup, setting } from '../base/config/setting.ts';
 
 /** The number of this node, its cluster, and where it listens. */
 export interface ServerConfig {

@@ -1,9 +1,9 @@
-import type { MetadataReplica } from '../controller/metadata-replica.ts';
-import { fencedBrokers } from '../metadata/image.ts';
-import { countAilments, countLagging, countMoving } from '../metadata/partition-health.ts';
-import { ailments } from '../model/ailments.ts';
-import type { RaftStorage } from '../quorum/storage/raft-storage.ts';
-import { type Metrics, readGauge, readGauges } from '../telemetry/metrics.ts';
+import { ailments } from '../base/model/ailments.ts';
+import { type Metrics, readGauge, readGauges } from '../base/telemetry/metrics.ts';
+import type { MetadataReplica } from '../core/controller/metadata-replica.ts';
+import { fencedBrokers } from '../core/metadata/image.ts';
+import { countAilments, countLagging, countMoving } from '../core/metadata/partition-health.ts';
+import type { RaftStorage } from '../core/quorum/storage/raft-storage.ts';
 import { SERVER_VERSION } from './version.ts';
 import type { NodeBroker } from './wiring/node-broker.ts';
 

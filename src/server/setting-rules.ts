@@ -1,10 +1,10 @@
-import { accessSettings } from '../access/access-config.ts';
-import type { AnySettingGroup, GivenSettings } from '../config/parse-settings.ts';
-import { SettingError } from '../config/setting.ts';
-import { type SettingValue, settingValues } from '../config/setting-values.ts';
-import { controllerSettings } from '../controller/controller-config.ts';
-import { topicLogDefaultSettings } from '../log/topic-config.ts';
-import { quorumSettings } from '../quorum/quorum-config.ts';
+import type { AnySettingGroup, GivenSettings } from '../base/config/parse-settings.ts';
+import { SettingError } from '../base/config/setting.ts';
+import { type SettingValue, settingValues } from '../base/config/setting-values.ts';
+import { accessSettings } from '../core/access/access-config.ts';
+import { controllerSettings } from '../core/controller/controller-config.ts';
+import { topicLogDefaultSettings } from '../core/log/topic-config.ts';
+import { quorumSettings } from '../core/quorum/quorum-config.ts';
 import { allSettings } from './all-settings.ts';
 
 /** The setting `key` must not be larger than the setting `limit`. */

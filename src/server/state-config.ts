@@ -1,7 +1,7 @@
-import { type GivenSettings, parseSettings } from '../config/parse-settings.ts';
-import { type SettingGroup, setting } from '../config/setting.ts';
-import type { Timers } from '../env/ports.ts';
-import { StateBudget, type StateLimits } from '../model/state-budget.ts';
+import { type GivenSettings, parseSettings } from '../base/config/parse-settings.ts';
+import { type SettingGroup, setting } from '../base/config/setting.ts';
+import type { Timers } from '../base/env/ports.ts';
+import { StateBudget, type StateLimits } from '../base/model/state-budget.ts';
 
 /** A full node looks through its holders at most this often. */
 const EVICTION_DELAY_MS = 20;

@@ -1,6 +1,6 @@
-import { SettingError } from '../config/setting.ts';
-import { type NodeId, nodeId } from '../model/ids.ts';
-import { formatAddress, parseAddress } from '../rpc/address.ts';
+import { SettingError } from '../base/config/setting.ts';
+import { type NodeId, nodeId } from '../base/model/ids.ts';
+import { formatAddress, parseAddress } from '../base/rpc/address.ts';
 
 const KEY = 'controller.quorum.voters';
 const MAX_NODE_ID = 2 ** 31 - 1;

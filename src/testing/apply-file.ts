@@ -1,10 +1,10 @@
 import { createReadStream } from 'node:fs';
-import { prepare } from '../apply/prepare.ts';
-import { readDeclarations } from '../apply/read-file.ts';
-import type { DeclaredTopic } from '../apply/resources.ts';
+import { nodeEnv } from '../base/env/node-env.ts';
 import type { Admin } from '../client/api/admin.ts';
 import { argumentError } from '../client/errors.ts';
-import { nodeEnv } from '../env/node-env.ts';
+import { prepare } from '../tools/apply/prepare.ts';
+import { readDeclarations } from '../tools/apply/read-file.ts';
+import type { DeclaredTopic } from '../tools/apply/resources.ts';
 
 /** What a test cluster has, where the cluster for which the file was written may have more. */
 interface Capacity {

@@ -1,3 +1,7 @@
+import { withTimeout } from '../base/env/abortable.ts';
+import { NodeTimers } from '../base/env/node-timers.ts';
+import { partitionName, type TopicPartition } from '../base/model/ids.ts';
+import { silentLogger } from '../base/telemetry/logger.ts';
 import type { Admin } from '../client/api/admin.ts';
 import type { GroupMember } from '../client/api/admin-groups.ts';
 import type { CallOptions } from '../client/api/calls.ts';
@@ -6,10 +10,6 @@ import { connect } from '../client/connect.ts';
 import { UNTIL_READABLE_END } from '../client/consumer/consumer-options.ts';
 import { argumentError, VarveError } from '../client/errors.ts';
 import { milliseconds, onlyKnown, text, topicName } from '../client/options.ts';
-import { withTimeout } from '../env/abortable.ts';
-import { NodeTimers } from '../env/node-timers.ts';
-import { partitionName, type TopicPartition } from '../model/ids.ts';
-import { silentLogger } from '../telemetry/logger.ts';
 import type { KafkaReaders } from './kafka-readers.ts';
 import type { AdminTarget } from './test-options.ts';
 import { waitUntil } from './wait-until.ts';

@@ -1,10 +1,10 @@
-import { memoryEnv } from '../env/memory-env.ts';
-import type { MetadataImage } from '../metadata/image.ts';
-import { GrpcTransport } from '../rpc/grpc/grpc-transport.ts';
+import { memoryEnv } from '../base/env/memory-env.ts';
+import { GrpcTransport } from '../base/rpc/grpc/grpc-transport.ts';
+import { type LogFields, type Logger, silentLogger } from '../base/telemetry/logger.ts';
+import { noMetrics } from '../base/telemetry/no-metrics.ts';
+import type { MetadataImage } from '../core/metadata/image.ts';
 import type { CheckedAccess } from '../server/security/access-file.ts';
 import { Server } from '../server/server.ts';
-import { type LogFields, type Logger, silentLogger } from '../telemetry/logger.ts';
-import { noMetrics } from '../telemetry/no-metrics.ts';
 import type { KafkaReaders } from './kafka-readers.ts';
 import { NodeLife } from './node-life.ts';
 import { type PeerNetwork, peerAddress } from './peer-network.ts';

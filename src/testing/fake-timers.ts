@@ -2,7 +2,7 @@ import { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { scheduler } from 'node:timers/promises';
 import { runInThisContext } from 'node:vm';
-import { globalTime, type RealTime, realTime } from '../env/real-time.ts';
+import { globalTime, type RealTime, realTime } from '../base/env/real-time.ts';
 
 /**
  * Sinon's fakes, which vitest and jest use, have a `clock`. Jest's legacy fakes are mock functions,

@@ -1,5 +1,5 @@
-import type { Caller } from '../model/caller.ts';
-import { partitionName, type TopicPartition } from '../model/ids.ts';
+import type { Caller } from '../base/model/caller.ts';
+import { partitionName, type TopicPartition } from '../base/model/ids.ts';
 
 /** A connection that fetches a partition. */
 export interface KafkaReader {

@@ -1,8 +1,8 @@
 // biome-ignore-all lint/performance/noBarrelFile: this is what `varve/testing` exports
 
-import '../env/supported-node.ts';
-import { giveRealTime } from '../env/real-time.ts';
-import { giveGrpcLibrary } from '../rpc/grpc/grpc-library.ts';
+import '../base/env/supported-node.ts';
+import { giveRealTime } from '../base/env/real-time.ts';
+import { giveGrpcLibrary } from '../base/rpc/grpc/grpc-library.ts';
 import { timePastFakes } from './fake-timers.ts';
 import { realTimeGrpc } from './real-time-grpc.ts';
 

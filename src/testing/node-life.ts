@@ -1,5 +1,5 @@
-import { NodeTimers } from '../env/node-timers.ts';
-import type { Env, File, KeyValueStore, Timer, Timers } from '../env/ports.ts';
+import { NodeTimers } from '../base/env/node-timers.ts';
+import type { Env, File, KeyValueStore, Timer, Timers } from '../base/env/ports.ts';
 
 const NO_TIMER: Timer = { cancel() {}, unref() {} };
 

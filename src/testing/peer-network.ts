@@ -1,13 +1,13 @@
-import { NodeTimers } from '../env/node-timers.ts';
-import { InProcessChannel } from '../rpc/in-process/in-process-channel.ts';
-import { InProcessListener, type OpenCall } from '../rpc/in-process/in-process-listener.ts';
+import { NodeTimers } from '../base/env/node-timers.ts';
+import { InProcessChannel } from '../base/rpc/in-process/in-process-channel.ts';
+import { InProcessListener, type OpenCall } from '../base/rpc/in-process/in-process-listener.ts';
 import {
   type ConnectOptions,
   RpcCode,
   RpcError,
   type ServerHandlers,
   type Transport,
-} from '../rpc/transport.ts';
+} from '../base/rpc/transport.ts';
 
 /**
  * The address of a node's peer listener. It exists only in a `PeerNetwork`, so it needs no free

@@ -1,5 +1,5 @@
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { parseAddress } from '../rpc/address.ts';
+import { parseAddress } from '../base/rpc/address.ts';
 
 /**
  * A port of the loopback that passes its connections on to a node. It stays bound while the node is

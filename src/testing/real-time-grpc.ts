@@ -1,4 +1,8 @@
-import { checkGrpcJsVersion, type GrpcLibrary, installedGrpcJs } from '../rpc/grpc/grpc-library.ts';
+import {
+  checkGrpcJsVersion,
+  type GrpcLibrary,
+  installedGrpcJs,
+} from '../base/rpc/grpc/grpc-library.ts';
 import { areTimersFake, checkNextTick, loadHttp2PastFakes } from './fake-timers.ts';
 import { requireInRealTime } from './real-time-require.ts';
 

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { runInNewContext } from 'node:vm';
-import type { Clock } from '../env/ports.ts';
-import { realTime } from '../env/real-time.ts';
+import type { Clock } from '../base/env/ports.ts';
+import { realTime } from '../base/env/real-time.ts';
 
 export interface RealTimeCopy {
   readonly exports: object;

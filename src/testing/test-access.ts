@@ -1,6 +1,6 @@
+import { NodeRandom } from '../base/env/node-random.ts';
+import { randomId } from '../base/env/random-id.ts';
 import { argumentError } from '../client/errors.ts';
-import { NodeRandom } from '../env/node-random.ts';
-import { randomId } from '../env/random-id.ts';
 import { type CheckedAccess, checkFirstAccess } from '../server/security/access-file.ts';
 import { type AdminAuth, settingTexts, type TestOptions } from './test-options.ts';
 

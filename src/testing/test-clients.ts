@@ -1,7 +1,7 @@
+import { NodeTimers } from '../base/env/node-timers.ts';
+import type { Clock, Timer, Timers } from '../base/env/ports.ts';
 import type { Client, ConnectOptions } from '../client/api/client.ts';
 import { connectWith } from '../client/connect.ts';
-import { NodeTimers } from '../env/node-timers.ts';
-import type { Clock, Timer, Timers } from '../env/ports.ts';
 
 const NEVER_MS = Number.MAX_SAFE_INTEGER;
 

@@ -1,8 +1,8 @@
+import { NodeClock } from '../base/env/node-clock.ts';
+import type { Clock, SkipCondition, TestTime, Timer, Timers } from '../base/env/ports.ts';
+import { realTime } from '../base/env/real-time.ts';
 import { argumentError } from '../client/errors.ts';
 import { onlyKnown, wholeNumber } from '../client/options.ts';
-import { NodeClock } from '../env/node-clock.ts';
-import type { Clock, SkipCondition, TestTime, Timer, Timers } from '../env/ports.ts';
-import { realTime } from '../env/real-time.ts';
 import { isDateFake } from './fake-timers.ts';
 import { waitUntil } from './wait-until.ts';
 

@@ -1,10 +1,10 @@
+import { nodeId } from '../base/model/ids.ts';
+import { unfailingLogger } from '../base/telemetry/unfailing-logger.ts';
 import type { Client, ConnectOptions } from '../client/api/client.ts';
 import { argumentError } from '../client/errors.ts';
 import { onlyKnown, topicName, wholeNumber } from '../client/options.ts';
-import { isActive, liveTopics, type MetadataImage, topicByName } from '../metadata/image.ts';
-import { countLagging } from '../metadata/partition-health.ts';
-import { nodeId } from '../model/ids.ts';
-import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
+import { isActive, liveTopics, type MetadataImage, topicByName } from '../core/metadata/image.ts';
+import { countLagging } from '../core/metadata/partition-health.ts';
 import { type CaughtUpOptions, caughtUp } from './caught-up.ts';
 import { ClusterNode, PLACE_SETTINGS } from './cluster-node.ts';
 import { KafkaReaders } from './kafka-readers.ts';

@@ -1,4 +1,4 @@
-import { type LogFields, type Logger, silentLogger } from '../telemetry/logger.ts';
+import { type LogFields, type Logger, silentLogger } from '../base/telemetry/logger.ts';
 
 /**
  * Turns warnings and errors into warnings of the process. A test should not be noisy, but what went

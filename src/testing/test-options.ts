@@ -1,10 +1,10 @@
+import type { Grant } from '../base/model/grants.ts';
+import type { Logger } from '../base/telemetry/logger.ts';
 import type { TopicSpec } from '../client/api/admin-topics.ts';
 import type { ConnectOptions } from '../client/api/client.ts';
 import { connect } from '../client/connect.ts';
 import { argumentError } from '../client/errors.ts';
 import { onlyKnown, wholeNumber } from '../client/options.ts';
-import type { Grant } from '../model/grants.ts';
-import type { Logger } from '../telemetry/logger.ts';
 
 /**
  * Topics by name, each with its number of partitions, its kind (an event store or a table), or all

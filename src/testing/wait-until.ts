@@ -1,6 +1,6 @@
-import { delay } from '../env/abortable.ts';
-import { NodeClock } from '../env/node-clock.ts';
-import { NodeTimers } from '../env/node-timers.ts';
+import { delay } from '../base/env/abortable.ts';
+import { NodeClock } from '../base/env/node-clock.ts';
+import { NodeTimers } from '../base/env/node-timers.ts';
 
 const POLL_MS = 5;
 const clock = new NodeClock();

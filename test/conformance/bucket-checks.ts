@@ -1,6 +1,6 @@
 import { deepStrictEqual, match, ok, strictEqual } from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
-import { type Http, nodeHttp } from '../../src/env/http-request.ts';
+import { type Http, nodeHttp } from '../../src/base/env/http-request.ts';
 import { ClusterProcesses, until } from '../support/cluster-processes.ts';
 import { bucketOptions } from '../support/level-6-features.ts';
 import { TemporaryFolder } from '../support/processes.ts';

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert/strict';
+import type { CompressionName } from '../../src/base/codec/compression.ts';
 import { connect } from '../../src/client/main.ts';
-import type { CompressionName } from '../../src/codec/compression.ts';
 
 /** A record as it travels to and from programs in other languages: bytes as base64. */
 export interface PortableRecord {

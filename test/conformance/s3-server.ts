@@ -1,10 +1,10 @@
 import { strictEqual } from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { AwsClient } from 'aws4fetch';
-import { type Http, nodeHttp } from '../../src/env/http-request.ts';
-import { NodeRandom } from '../../src/env/node-random.ts';
-import { NodeTimers } from '../../src/env/node-timers.ts';
-import { S3Store } from '../../src/object-store/s3-store.ts';
+import { type Http, nodeHttp } from '../../src/base/env/http-request.ts';
+import { NodeRandom } from '../../src/base/env/node-random.ts';
+import { NodeTimers } from '../../src/base/env/node-timers.ts';
+import { S3Store } from '../../src/base/object-store/s3-store.ts';
 import type { Destination } from '../support/backup-drill.ts';
 
 export const [USER, PASSWORD] = ['varve-test', 'only-for-this-test'];

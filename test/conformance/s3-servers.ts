@@ -1,6 +1,6 @@
 import { deepStrictEqual, match, ok, rejects, strictEqual } from 'node:assert/strict';
-import { forEachLimited } from '../../src/env/concurrency.ts';
-import { nodeHttp } from '../../src/env/http-request.ts';
+import { forEachLimited } from '../../src/base/env/concurrency.ts';
+import { nodeHttp } from '../../src/base/env/http-request.ts';
 import { backupDrill } from '../support/backup-drill.ts';
 import { bucketDrill } from '../support/bucket-drill.ts';
 import { bucketChecks, cephChecks, minioChecks } from './bucket-checks.ts';

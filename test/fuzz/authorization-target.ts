@@ -1,5 +1,5 @@
-import { readAuthorization } from '../../src/grpc/authorization.ts';
-import { LoginError } from '../../src/login/login.ts';
+import { readAuthorization } from '../../src/api/grpc/authorization.ts';
+import { LoginError } from '../../src/core/login/login.ts';
 import type { Target } from './target.ts';
 
 const basic = (text: string): string => `Basic ${Buffer.from(text).toString('base64')}`;

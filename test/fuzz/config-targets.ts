@@ -1,8 +1,8 @@
-import { checkUnknown, parseSettings } from '../../src/config/parse-settings.ts';
-import { SettingError } from '../../src/config/setting.ts';
-import { collectSettings } from '../../src/config/sources.ts';
-import { topicLogSettings } from '../../src/log/topic-config.ts';
-import { formatAddress, parseAddress } from '../../src/rpc/address.ts';
+import { checkUnknown, parseSettings } from '../../src/base/config/parse-settings.ts';
+import { SettingError } from '../../src/base/config/setting.ts';
+import { collectSettings } from '../../src/base/config/sources.ts';
+import { formatAddress, parseAddress } from '../../src/base/rpc/address.ts';
+import { topicLogSettings } from '../../src/core/log/topic-config.ts';
 import { allSettings } from '../../src/server/all-settings.ts';
 import type { Target } from './target.ts';
 

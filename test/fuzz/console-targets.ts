@@ -1,12 +1,12 @@
 import type { IncomingMessage } from 'node:http';
-import { parseSettings } from '../../src/config/parse-settings.ts';
-import { consoleSettings } from '../../src/console/console-config.ts';
-import { Refusal } from '../../src/console/refusal.ts';
-import { WebConsole } from '../../src/console/web-console.ts';
-import { memoryEnv } from '../../src/env/memory-env.ts';
-import { wrongPassword } from '../../src/login/login.ts';
+import { parseSettings } from '../../src/base/config/parse-settings.ts';
+import { memoryEnv } from '../../src/base/env/memory-env.ts';
+import { silentLogger } from '../../src/base/telemetry/logger.ts';
+import { wrongPassword } from '../../src/core/login/login.ts';
 import { TrustedProxies } from '../../src/server/listeners/trusted-proxies.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
+import { consoleSettings } from '../../src/tools/console/console-config.ts';
+import { Refusal } from '../../src/tools/console/refusal.ts';
+import { WebConsole } from '../../src/tools/console/web-console.ts';
 import type { Target } from './target.ts';
 
 const trespass = (): never => {

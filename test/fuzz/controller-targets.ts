@@ -1,6 +1,6 @@
-import { brokerEpoch, nodeId, topicId } from '../../src/model/ids.ts';
-import { refuse } from '../../src/model/refusal.ts';
-import type { MessageCodec } from '../../src/rpc/method.ts';
+import { brokerEpoch, nodeId, topicId } from '../../src/base/model/ids.ts';
+import { refuse } from '../../src/base/model/refusal.ts';
+import type { MessageCodec } from '../../src/base/rpc/method.ts';
 import { controllerMethods } from '../../src/server/wiring/controller-service.ts';
 import { messageTarget } from './message-targets.ts';
 import type { Target } from './target.ts';

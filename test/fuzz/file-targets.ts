@@ -1,46 +1,10 @@
-import { crc32c } from '../../src/codec/crc32c.ts';
-import { CorruptError } from '../../src/codec/reader.ts';
-import { ByteWriter } from '../../src/codec/writer.ts';
-import { FileTree } from '../../src/env/file-tree.ts';
-import { MemoryFiles } from '../../src/env/memory-files.ts';
-import { NodeClock } from '../../src/env/node-clock.ts';
-import { NodeRandom } from '../../src/env/node-random.ts';
-import {
-  decodeKafkaProducers,
-  decodeOwnProducers,
-} from '../../src/log/derived/producers/producer-snapshot.ts';
-import { LogCorruptError, StorageError } from '../../src/log/disk/disk-health.ts';
-import { IdentityError, openIdentity } from '../../src/log/disk/identity.ts';
-import {
-  decodeCheckpoints,
-  encodeCheckpoints,
-  type LogCheckpoint,
-  NO_INDEX,
-} from '../../src/log/format/checkpoints.ts';
-import { decodeEvictedPart, encodeEvictedPart } from '../../src/log/format/evicted-part.ts';
-import {
-  IDENTITY_FILE,
-  journalFile,
-  parseFolder,
-  parseOffsetFile,
-  parseTopicId,
-} from '../../src/log/format/file-names.ts';
-import {
-  chainOfHeader,
-  encodeFrame,
-  encodeJournalHeader,
-  JOURNAL_HEADER_BYTES,
-  NO_JOURNAL,
-} from '../../src/log/format/journal-format.ts';
-import { SegmentIndexes } from '../../src/log/format/segment-indexes.ts';
-import { readJournal } from '../../src/log/recovery/journal-replay.ts';
-import { emptyImage, replay } from '../../src/metadata/image.ts';
-import {
-  decodeMetadataRecord,
-  encodeMetadataRecord,
-  NewerFormatError,
-} from '../../src/metadata/metadata-record-codec.ts';
-import type { MetadataRecord } from '../../src/metadata/metadata-records.ts';
+import { crc32c } from '../../src/base/codec/crc32c.ts';
+import { CorruptError } from '../../src/base/codec/reader.ts';
+import { ByteWriter } from '../../src/base/codec/writer.ts';
+import { FileTree } from '../../src/base/env/file-tree.ts';
+import { MemoryFiles } from '../../src/base/env/memory-files.ts';
+import { NodeClock } from '../../src/base/env/node-clock.ts';
+import { NodeRandom } from '../../src/base/env/node-random.ts';
 import {
   brokerEpoch,
   leaderEpoch,
@@ -48,22 +12,61 @@ import {
   offset,
   producerId,
   topicId,
-} from '../../src/model/ids.ts';
-import { decodeSnapshotMeta, encodeSnapshotMeta } from '../../src/quorum/configuration-codec.ts';
-import { decodeSnapshot, encodeSnapshot } from '../../src/quorum/peers/snapshot-chunks.ts';
+} from '../../src/base/model/ids.ts';
+import {
+  decodeKafkaProducers,
+  decodeOwnProducers,
+} from '../../src/core/log/derived/producers/producer-snapshot.ts';
+import { LogCorruptError, StorageError } from '../../src/core/log/disk/disk-health.ts';
+import { IdentityError, openIdentity } from '../../src/core/log/disk/identity.ts';
+import {
+  decodeCheckpoints,
+  encodeCheckpoints,
+  type LogCheckpoint,
+  NO_INDEX,
+} from '../../src/core/log/format/checkpoints.ts';
+import { decodeEvictedPart, encodeEvictedPart } from '../../src/core/log/format/evicted-part.ts';
+import {
+  IDENTITY_FILE,
+  journalFile,
+  parseFolder,
+  parseOffsetFile,
+  parseTopicId,
+} from '../../src/core/log/format/file-names.ts';
+import {
+  chainOfHeader,
+  encodeFrame,
+  encodeJournalHeader,
+  JOURNAL_HEADER_BYTES,
+  NO_JOURNAL,
+} from '../../src/core/log/format/journal-format.ts';
+import { SegmentIndexes } from '../../src/core/log/format/segment-indexes.ts';
+import { readJournal } from '../../src/core/log/recovery/journal-replay.ts';
+import { emptyImage, replay } from '../../src/core/metadata/image.ts';
+import {
+  decodeMetadataRecord,
+  encodeMetadataRecord,
+  NewerFormatError,
+} from '../../src/core/metadata/metadata-record-codec.ts';
+import type { MetadataRecord } from '../../src/core/metadata/metadata-records.ts';
+import {
+  decodeSnapshotMeta,
+  encodeSnapshotMeta,
+} from '../../src/core/quorum/configuration-codec.ts';
+import { decodeSnapshot, encodeSnapshot } from '../../src/core/quorum/peers/snapshot-chunks.ts';
 import {
   decodeEntry,
   decodeRecords,
   encodeEntry,
   encodeRecords,
   type LinkedEntry,
-} from '../../src/quorum/quorum-entry.ts';
-import { DamagedMetadataError } from '../../src/quorum/storage/damaged-metadata-error.ts';
-import { INITIAL_HARD_STATE } from '../../src/quorum/storage/hard-state.ts';
-import { HardStateFile } from '../../src/quorum/storage/hard-state-file.ts';
-import type { Entry } from '../../src/raft/entry.ts';
-import { indexFormat, keysFormat } from '../../src/tier/format/chunk.ts';
-import { emptyRoot, pageFormat, rootFormat } from '../../src/tier/format/manifest.ts';
+} from '../../src/core/quorum/quorum-entry.ts';
+import { DamagedMetadataError } from '../../src/core/quorum/storage/damaged-metadata-error.ts';
+import { INITIAL_HARD_STATE } from '../../src/core/quorum/storage/hard-state.ts';
+import { HardStateFile } from '../../src/core/quorum/storage/hard-state-file.ts';
+import type { Entry } from '../../src/core/raft/entry.ts';
+import { indexFormat, keysFormat } from '../../src/features/tiers/format/chunk.ts';
+import { emptyRoot, pageFormat, rootFormat } from '../../src/features/tiers/format/manifest.ts';
 import { registrationRecord } from '../support/broker-registration.ts';
 import { encodeProducers } from '../support/producer-snapshots.ts';
 import type { Target } from './target.ts';

@@ -1,9 +1,9 @@
-import { crc32c } from '../../src/codec/crc32c.ts';
-import { CorruptError } from '../../src/codec/reader.ts';
-import { planSend } from '../../src/gateway/send-plan.ts';
-import { keyCursor, memberCursor, sendId, topicCursor } from '../../src/gateway/tokens.ts';
-import { ApiError } from '../../src/model/errors.ts';
-import { recordMethods } from '../../src/rpc/api/record-service.ts';
+import { planSend } from '../../src/api/gateway/send-plan.ts';
+import { keyCursor, memberCursor, sendId, topicCursor } from '../../src/api/gateway/tokens.ts';
+import { crc32c } from '../../src/base/codec/crc32c.ts';
+import { CorruptError } from '../../src/base/codec/reader.ts';
+import { ApiError } from '../../src/base/model/errors.ts';
+import { recordMethods } from '../../src/base/rpc/api/record-service.ts';
 import type { Target } from './target.ts';
 
 const fields = {

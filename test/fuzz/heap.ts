@@ -1,12 +1,12 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { CorruptError } from '../../src/codec/reader.ts';
-import { keyMethods } from '../../src/rpc/api/key-service.ts';
-import { fetchMethod, produceMethod } from '../../src/rpc/api/log-service.ts';
-import { MAX_ENTRIES } from '../../src/rpc/api/message-limits.ts';
-import { workMethod } from '../../src/rpc/api/queue-service.ts';
-import { adminMethods } from '../../src/rpc/api/services.ts';
+import { CorruptError } from '../../src/base/codec/reader.ts';
+import { keyMethods } from '../../src/base/rpc/api/key-service.ts';
+import { fetchMethod, produceMethod } from '../../src/base/rpc/api/log-service.ts';
+import { MAX_ENTRIES } from '../../src/base/rpc/api/message-limits.ts';
+import { workMethod } from '../../src/base/rpc/api/queue-service.ts';
+import { adminMethods } from '../../src/base/rpc/api/services.ts';
 
 /**
  * How much memory a request takes when it is decoded, and nothing has yet said that it is taken:

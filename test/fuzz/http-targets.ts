@@ -1,12 +1,12 @@
 import { deepStrictEqual, ok } from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
-import { CorruptError } from '../../src/codec/reader.ts';
-import { MAX_DEPTH } from '../../src/http/json-reader.ts';
-import { jsonOfQuery } from '../../src/http/json-requests.ts';
-import { formatResponse } from '../../src/http/json-responses.ts';
-import { FORMATS, type Format } from '../../src/http/json-schema.ts';
-import { readHead } from '../../src/http/request-head.ts';
-import { ApiError } from '../../src/model/errors.ts';
+import { MAX_DEPTH } from '../../src/api/http/json-reader.ts';
+import { jsonOfQuery } from '../../src/api/http/json-requests.ts';
+import { formatResponse } from '../../src/api/http/json-responses.ts';
+import { FORMATS, type Format } from '../../src/api/http/json-schema.ts';
+import { readHead } from '../../src/api/http/request-head.ts';
+import { CorruptError } from '../../src/base/codec/reader.ts';
+import { ApiError } from '../../src/base/model/errors.ts';
 import { jsonMethod, parsed, SERVICE } from '../support/http-api.ts';
 import type { Target } from './target.ts';
 

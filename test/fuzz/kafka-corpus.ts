@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import * as fc from 'fast-check';
-import type { Api } from '../../src/kafka/api.ts';
-import { servedApis } from '../../src/kafka/api-table.ts';
-import { includes } from '../../src/kafka/versions.ts';
+import type { Api } from '../../src/api/kafka/api.ts';
+import { servedApis } from '../../src/api/kafka/api-table.ts';
+import { includes } from '../../src/api/kafka/versions.ts';
 import { encoded, messageCases } from '../support/kafka-messages.ts';
 
 /** Requests without the size of their frame, by the key of their API. */

@@ -1,7 +1,7 @@
-import { ByteReader } from '../../src/codec/reader.ts';
-import { servedApis } from '../../src/kafka/api-table.ts';
-import { readClientId, readRequestHeader } from '../../src/kafka/request-header.ts';
-import { includes } from '../../src/kafka/versions.ts';
+import { servedApis } from '../../src/api/kafka/api-table.ts';
+import { readClientId, readRequestHeader } from '../../src/api/kafka/request-header.ts';
+import { includes } from '../../src/api/kafka/versions.ts';
+import { ByteReader } from '../../src/base/codec/reader.ts';
 import type { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { codecOf, decoded, encoded } from '../support/kafka-messages.ts';
 import { FUZZED_TOPIC } from './recording.ts';

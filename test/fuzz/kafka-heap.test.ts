@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { servedApis } from '../../src/kafka/api-table.ts';
+import { servedApis } from '../../src/api/kafka/api-table.ts';
 import { effort } from '../support/effort.ts';
 import { measureKafkaHeap, SLACK_BYTES } from './kafka-heap.ts';
 

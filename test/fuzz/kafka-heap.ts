@@ -1,7 +1,7 @@
-import type { Api } from '../../src/kafka/api.ts';
-import { servedApis } from '../../src/kafka/api-table.ts';
-import type { Field, Fields } from '../../src/kafka/fields.ts';
-import { includes } from '../../src/kafka/versions.ts';
+import type { Api } from '../../src/api/kafka/api.ts';
+import { servedApis } from '../../src/api/kafka/api-table.ts';
+import type { Field, Fields } from '../../src/api/kafka/fields.ts';
+import { includes } from '../../src/api/kafka/versions.ts';
 import { codecOf, encoded, type Message } from '../support/kafka-messages.ts';
 import { settledHeap } from './heap.ts';
 

@@ -1,9 +1,9 @@
 import { connect as connectSocket } from 'node:net';
+import { servedApis } from '../../src/api/kafka/api-table.ts';
+import { readClientId, readRequestHeader } from '../../src/api/kafka/request-header.ts';
+import { includes } from '../../src/api/kafka/versions.ts';
+import { ByteReader, CorruptError } from '../../src/base/codec/reader.ts';
 import { type Admin, connect } from '../../src/client/main.ts';
-import { ByteReader, CorruptError } from '../../src/codec/reader.ts';
-import { servedApis } from '../../src/kafka/api-table.ts';
-import { readClientId, readRequestHeader } from '../../src/kafka/request-header.ts';
-import { includes } from '../../src/kafka/versions.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { Bystander } from '../support/bystander.ts';
 import { KafkaBystander } from '../support/kafka-bystander.ts';

@@ -1,9 +1,9 @@
-import { ByteReader, CorruptError } from '../../src/codec/reader.ts';
-import type { Api } from '../../src/kafka/api.ts';
-import { servedApis } from '../../src/kafka/api-table.ts';
-import { FrameIntake } from '../../src/kafka/frame-intake.ts';
-import { readClientId, readRequestHeader } from '../../src/kafka/request-header.ts';
-import { includes } from '../../src/kafka/versions.ts';
+import type { Api } from '../../src/api/kafka/api.ts';
+import { servedApis } from '../../src/api/kafka/api-table.ts';
+import { FrameIntake } from '../../src/api/kafka/frame-intake.ts';
+import { readClientId, readRequestHeader } from '../../src/api/kafka/request-header.ts';
+import { includes } from '../../src/api/kafka/versions.ts';
+import { ByteReader, CorruptError } from '../../src/base/codec/reader.ts';
 import { codecOf, decoded, encoded } from '../support/kafka-messages.ts';
 import { framed } from '../support/kafka-requests.ts';
 import { kafkaCorpus } from './kafka-corpus.ts';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { workMethod } from '../../src/rpc/api/queue-service.ts';
-import { scheduleMethod } from '../../src/rpc/api/schedule-service.ts';
+import { workMethod } from '../../src/base/rpc/api/queue-service.ts';
+import { scheduleMethod } from '../../src/base/rpc/api/schedule-service.ts';
 import { ADMIN, produce, Stranger } from '../integration/stranger.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { Bystander } from '../support/bystander.ts';

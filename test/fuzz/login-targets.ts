@@ -1,14 +1,14 @@
-import { parseSettings } from '../../src/config/parse-settings.ts';
-import { loginSettings } from '../../src/login/login-config.ts';
-import { Logins } from '../../src/login/logins.ts';
-import { ApiError, Errors } from '../../src/model/errors.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
+import { parseSettings } from '../../src/base/config/parse-settings.ts';
+import { ApiError, Errors } from '../../src/base/model/errors.ts';
+import { silentLogger } from '../../src/base/telemetry/logger.ts';
+import { loginSettings } from '../../src/core/login/login-config.ts';
+import { Logins } from '../../src/core/login/logins.ts';
 import { HERE } from '../support/access-world.ts';
 import { apiNamed, framed, requestFrame } from '../support/kafka-requests.ts';
 import { PASSWORD, requestOf } from '../support/kafka-rights.ts';
 import { scramClient } from '../support/scram-client.ts';
 import { tokenIssuer } from '../support/token-issuer.ts';
-import { securedWorld } from '../unit/kafka/secured-world.ts';
+import { securedWorld } from '../unit/api/kafka/secured-world.ts';
 import type { Target } from './target.ts';
 
 // All that a client can say before it has logged in.

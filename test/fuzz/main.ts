@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { useNativeCrc32c } from '../../src/codec/crc32c.ts';
+import { useNativeCrc32c } from '../../src/base/codec/crc32c.ts';
 import { excess, FIXED_HEAP_BYTES, MAX_HEAP_PER_BYTE, measureHeap, settledHeap } from './heap.ts';
 import { fuzzKafkaLive } from './kafka-live.ts';
 import { fuzzLive } from './live.ts';

@@ -1,15 +1,15 @@
-import { Compression } from '../../src/codec/compression.ts';
-import { CorruptError } from '../../src/codec/reader.ts';
-import { batchOf } from '../../src/grpc/plain-records.ts';
-import { ApiError } from '../../src/model/errors.ts';
-import { BatchBuilder } from '../../src/records/batch-builder.ts';
-import { keyMethods } from '../../src/rpc/api/key-service.ts';
-import { fetchMethod, produceMethod } from '../../src/rpc/api/log-service.ts';
-import { workMethod } from '../../src/rpc/api/queue-service.ts';
-import { adminMethods } from '../../src/rpc/api/services.ts';
-import type { ProduceRequest } from '../../src/rpc/generated/varve/v1/log.codec.ts';
-import { AcknowledgeType } from '../../src/rpc/generated/varve/v1/queue.codec.ts';
-import type { MessageCodec } from '../../src/rpc/method.ts';
+import { batchOf } from '../../src/api/grpc/plain-records.ts';
+import { Compression } from '../../src/base/codec/compression.ts';
+import { CorruptError } from '../../src/base/codec/reader.ts';
+import { ApiError } from '../../src/base/model/errors.ts';
+import { keyMethods } from '../../src/base/rpc/api/key-service.ts';
+import { fetchMethod, produceMethod } from '../../src/base/rpc/api/log-service.ts';
+import { workMethod } from '../../src/base/rpc/api/queue-service.ts';
+import { adminMethods } from '../../src/base/rpc/api/services.ts';
+import type { ProduceRequest } from '../../src/base/rpc/generated/varve/v1/log.codec.ts';
+import { AcknowledgeType } from '../../src/base/rpc/generated/varve/v1/queue.codec.ts';
+import type { MessageCodec } from '../../src/base/rpc/method.ts';
+import { BatchBuilder } from '../../src/core/records/batch-builder.ts';
 import type { Target } from './target.ts';
 
 const text = new TextEncoder();

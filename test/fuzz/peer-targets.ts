@@ -1,12 +1,12 @@
-import { crc32c } from '../../src/codec/crc32c.ts';
-import { CorruptError } from '../../src/codec/reader.ts';
-import { leaderEpoch, nodeId } from '../../src/model/ids.ts';
-import { introduceMethod } from '../../src/quorum/bootstrap/introduce-codec.ts';
-import { exchangeRequestMessage } from '../../src/quorum/generated/raft.codec.ts';
-import { exchangeMethod, type PeerFrame } from '../../src/quorum/peers/peer-frames.ts';
-import type { RaftMessage } from '../../src/raft/messages.ts';
-import { generatedCodec } from '../../src/rpc/protobuf/generated-codec.ts';
-import { ProtobufReader } from '../../src/rpc/protobuf/protobuf.ts';
+import { crc32c } from '../../src/base/codec/crc32c.ts';
+import { CorruptError } from '../../src/base/codec/reader.ts';
+import { leaderEpoch, nodeId } from '../../src/base/model/ids.ts';
+import { generatedCodec } from '../../src/base/rpc/protobuf/generated-codec.ts';
+import { ProtobufReader } from '../../src/base/rpc/protobuf/protobuf.ts';
+import { introduceMethod } from '../../src/core/quorum/bootstrap/introduce-codec.ts';
+import { exchangeRequestMessage } from '../../src/core/quorum/generated/raft.codec.ts';
+import { exchangeMethod, type PeerFrame } from '../../src/core/quorum/peers/peer-frames.ts';
+import type { RaftMessage } from '../../src/core/raft/messages.ts';
 import type { Target } from './target.ts';
 
 const epoch = leaderEpoch(3);

@@ -1,13 +1,17 @@
-import { Compression, compress, decompress } from '../../src/codec/compression.ts';
-import { crc32c } from '../../src/codec/crc32c.ts';
-import { CorruptError } from '../../src/codec/reader.ts';
-import { findByTime } from '../../src/log/format/time-lookup.ts';
-import { offset, producerId } from '../../src/model/ids.ts';
-import { BatchBuilder } from '../../src/records/batch-builder.ts';
-import { BATCH_HEADER_BYTES, BatchField, type BatchView } from '../../src/records/batch-view.ts';
-import { buildTransactionMarker, readControlRecord } from '../../src/records/control-batch.ts';
-import { RecordCursor } from '../../src/records/record-cursor.ts';
-import { checkClientBatch, splitBatches } from '../../src/records/validate-batch.ts';
+import { Compression, compress, decompress } from '../../src/base/codec/compression.ts';
+import { crc32c } from '../../src/base/codec/crc32c.ts';
+import { CorruptError } from '../../src/base/codec/reader.ts';
+import { offset, producerId } from '../../src/base/model/ids.ts';
+import { findByTime } from '../../src/core/log/format/time-lookup.ts';
+import { BatchBuilder } from '../../src/core/records/batch-builder.ts';
+import {
+  BATCH_HEADER_BYTES,
+  BatchField,
+  type BatchView,
+} from '../../src/core/records/batch-view.ts';
+import { buildTransactionMarker, readControlRecord } from '../../src/core/records/control-batch.ts';
+import { RecordCursor } from '../../src/core/records/record-cursor.ts';
+import { checkClientBatch, splitBatches } from '../../src/core/records/validate-batch.ts';
 import type { Target } from './target.ts';
 
 /** What a block may decompress to here. */

@@ -1,10 +1,14 @@
-import { CorruptError } from '../../src/codec/reader.ts';
-import { ByteWriter } from '../../src/codec/writer.ts';
-import type { TopicId } from '../../src/model/ids.ts';
-import { scheduleMethod } from '../../src/rpc/api/schedule-service.ts';
-import { admit, checkRequest, type TargetTopic } from '../../src/schedule/admission.ts';
-import { Repeats } from '../../src/schedule/repeats.ts';
-import { planRound } from '../../src/schedule/round.ts';
+import { CorruptError } from '../../src/base/codec/reader.ts';
+import { ByteWriter } from '../../src/base/codec/writer.ts';
+import type { TopicId } from '../../src/base/model/ids.ts';
+import { scheduleMethod } from '../../src/base/rpc/api/schedule-service.ts';
+import {
+  admit,
+  checkRequest,
+  type TargetTopic,
+} from '../../src/features/schedules/rules/admission.ts';
+import { Repeats } from '../../src/features/schedules/rules/repeats.ts';
+import { planRound } from '../../src/features/schedules/rules/round.ts';
 import {
   bytesOf,
   decodeOutbox,
@@ -12,9 +16,9 @@ import {
   outboxKey,
   targetOf,
   writeEntry,
-} from '../../src/schedule/stored-records.ts';
-import { tickBody } from '../../src/schedule/ticks.ts';
-import { Window } from '../../src/schedule/window.ts';
+} from '../../src/features/schedules/rules/stored-records.ts';
+import { tickBody } from '../../src/features/schedules/rules/ticks.ts';
+import { Window } from '../../src/features/schedules/rules/window.ts';
 import { messageTarget } from './message-targets.ts';
 import type { Target } from './target.ts';
 

@@ -1,8 +1,8 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { NodeRandom } from '../../src/env/node-random.ts';
-import { FolderStore } from '../../src/object-store/folder-store.ts';
+import { NodeRandom } from '../../src/base/env/node-random.ts';
+import { FolderStore } from '../../src/base/object-store/folder-store.ts';
 import { backupDrill } from '../support/backup-drill.ts';
 import { TemporaryFolder } from '../support/processes.ts';
 

@@ -1,7 +1,7 @@
 import { globSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { NodeRandom } from '../../src/env/node-random.ts';
-import { FolderStore } from '../../src/object-store/folder-store.ts';
+import { NodeRandom } from '../../src/base/env/node-random.ts';
+import { FolderStore } from '../../src/base/object-store/folder-store.ts';
 import { bucketDrill, ordersIn } from '../support/bucket-drill.ts';
 import { ClusterProcesses, until } from '../support/cluster-processes.ts';
 import { command } from '../support/command.ts';

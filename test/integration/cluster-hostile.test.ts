@@ -1,10 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { createConnection } from 'node:net';
 import { expect, test } from 'vitest';
-import { NodeClock } from '../../src/env/node-clock.ts';
-import { NodeTimers } from '../../src/env/node-timers.ts';
-import { nodeId } from '../../src/model/ids.ts';
-import { introduceMethod } from '../../src/quorum/bootstrap/introduce-codec.ts';
+import { NodeClock } from '../../src/base/env/node-clock.ts';
+import { NodeTimers } from '../../src/base/env/node-timers.ts';
+import { nodeId } from '../../src/base/model/ids.ts';
+import { GrpcTransport } from '../../src/base/rpc/grpc/grpc-transport.ts';
+import { type Channel, RpcCode } from '../../src/base/rpc/transport.ts';
+import { introduceMethod } from '../../src/core/quorum/bootstrap/introduce-codec.ts';
 import {
   type ExchangeResponse,
   exchangeMethod,
@@ -12,9 +14,7 @@ import {
   PEER_MESSAGE_BYTES_MAX,
   PROTOCOL_VERSION,
   Refusal,
-} from '../../src/quorum/peers/peer-frames.ts';
-import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
-import { type Channel, RpcCode } from '../../src/rpc/transport.ts';
+} from '../../src/core/quorum/peers/peer-frames.ts';
 import { ClusterProcesses, until, within } from '../support/cluster-processes.ts';
 
 /** What strangers send to the peer port of a node that runs. */

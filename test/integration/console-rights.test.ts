@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { ChangeName, UserApi } from '../../src/console/api.ts';
-import { calls, changes } from '../../src/console/calls.ts';
-import { loginCalls } from '../../src/console/login/login-calls.ts';
+import type { ChangeName, UserApi } from '../../src/tools/console/api.ts';
+import { calls, changes } from '../../src/tools/console/calls.ts';
+import { loginCalls } from '../../src/tools/console/login/login-calls.ts';
 import { until } from '../support/cluster-processes.ts';
 import { type Browser, consoleNode } from './console-node.ts';
 

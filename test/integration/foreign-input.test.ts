@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from 'vitest';
+import { NodeTimers } from '../../src/base/env/node-timers.ts';
 import { connectWith } from '../../src/client/connect.ts';
-import { NodeTimers } from '../../src/env/node-timers.ts';
 import { startBroker } from '../../src/testing/main.ts';
 
 const broker = await startBroker({ httpApi: true, topics: { late: 1, marked: 1 } });

@@ -1,8 +1,8 @@
 import { deepStrictEqual } from 'node:assert';
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { LOWEST_LEVEL, NEWEST_LEVEL } from '../../src/base/model/features.ts';
 import type { Client } from '../../src/client/main.ts';
-import { LOWEST_LEVEL, NEWEST_LEVEL } from '../../src/model/features.ts';
 import { ClusterProcesses, LONG_SESSIONS } from '../support/cluster-processes.ts';
 import { checkEveryFeature, FEW_SHARDS } from '../support/every-feature.ts';
 import { bucketOptions, checkLevel6 } from '../support/level-6-features.ts';

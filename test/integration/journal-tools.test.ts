@@ -8,9 +8,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { expect, test } from 'vitest';
+import { NodeFiles } from '../../src/base/env/node-files.ts';
 import { connect } from '../../src/client/main.ts';
-import { NodeFiles } from '../../src/env/node-files.ts';
-import { readCheckpoints } from '../../src/log/write/checkpoint-file.ts';
+import { readCheckpoints } from '../../src/core/log/write/checkpoint-file.ts';
 import { until } from '../support/cluster-processes.ts';
 import { command } from '../support/command.ts';
 import { BrokerProcess, TemporaryFolder } from '../support/processes.ts';

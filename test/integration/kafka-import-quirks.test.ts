@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { crc32c } from '../../src/codec/crc32c.ts';
-import { Errors } from '../../src/model/errors.ts';
-import { BatchField } from '../../src/records/batch-view.ts';
-import { splitBatches } from '../../src/records/validate-batch.ts';
+import { crc32c } from '../../src/base/codec/crc32c.ts';
+import { Errors } from '../../src/base/model/errors.ts';
+import { BatchField } from '../../src/core/records/batch-view.ts';
+import { splitBatches } from '../../src/core/records/validate-batch.ts';
 import { command } from '../support/command.ts';
 import { eventually, fetched, importWorld, recordsOf } from '../support/import-world.ts';
 import { TemporaryFolder } from '../support/processes.ts';

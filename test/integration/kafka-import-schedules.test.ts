@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Kafka, logLevel } from 'kafkajs';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
-import { Cluster, StaleError } from '../../src/backup/cluster.ts';
-import { crc32c } from '../../src/codec/crc32c.ts';
-import { Errors } from '../../src/model/errors.ts';
-import { splitBatches } from '../../src/records/validate-batch.ts';
-import { backupMethods } from '../../src/rpc/api/services.ts';
+import { crc32c } from '../../src/base/codec/crc32c.ts';
+import { Errors } from '../../src/base/model/errors.ts';
+import { backupMethods } from '../../src/base/rpc/api/services.ts';
+import { splitBatches } from '../../src/core/records/validate-batch.ts';
+import { Cluster, StaleError } from '../../src/features/backup/cluster.ts';
 import {
   COMMITTED_READ,
   COMPACTED,

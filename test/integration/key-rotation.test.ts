@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { newKey } from '../../src/object-store/age-key.ts';
+import { newKey } from '../../src/base/object-store/age-key.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
 import { command } from '../support/command.ts';
 import { FEW_SHARDS, valuesOf } from '../support/every-feature.ts';

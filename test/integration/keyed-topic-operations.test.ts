@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { silentLogger } from '../../src/base/telemetry/logger.ts';
 import { connect } from '../../src/client/main.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
 import { startBroker, startCluster } from '../../src/testing/main.ts';
 import { varve } from '../unit/cli/run-varve.ts';
 

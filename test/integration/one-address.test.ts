@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
+import { nodeEnv } from '../../src/base/env/node-env.ts';
+import { workMethod } from '../../src/base/rpc/api/queue-service.ts';
+import { adminMethods } from '../../src/base/rpc/api/services.ts';
+import { GrpcTransport } from '../../src/base/rpc/grpc/grpc-transport.ts';
+import { call, HandlerTable } from '../../src/base/rpc/method.ts';
+import { RpcCode } from '../../src/base/rpc/transport.ts';
 import { connect } from '../../src/client/main.ts';
-import { nodeEnv } from '../../src/env/node-env.ts';
-import { workMethod } from '../../src/rpc/api/queue-service.ts';
-import { adminMethods } from '../../src/rpc/api/services.ts';
-import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
-import { call, HandlerTable } from '../../src/rpc/method.ts';
-import { RpcCode } from '../../src/rpc/transport.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
 import { command } from '../support/command.ts';
 import {

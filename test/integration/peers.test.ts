@@ -1,16 +1,16 @@
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
-import { crc32c } from '../../src/codec/crc32c.ts';
-import { NodeClock } from '../../src/env/node-clock.ts';
-import { NodeRandom } from '../../src/env/node-random.ts';
-import { NodeTimers } from '../../src/env/node-timers.ts';
-import { leaderEpoch, nodeId } from '../../src/model/ids.ts';
-import { exchangeMethod, PEER_MESSAGE_BYTES_MAX } from '../../src/quorum/peers/peer-frames.ts';
-import { PeerLinks, type PeerReceiver } from '../../src/quorum/peers/peer-network.ts';
-import type { Member } from '../../src/raft/configuration.ts';
-import type { RaftMessage } from '../../src/raft/messages.ts';
-import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
-import { HandlerTable } from '../../src/rpc/method.ts';
+import { crc32c } from '../../src/base/codec/crc32c.ts';
+import { NodeClock } from '../../src/base/env/node-clock.ts';
+import { NodeRandom } from '../../src/base/env/node-random.ts';
+import { NodeTimers } from '../../src/base/env/node-timers.ts';
+import { leaderEpoch, nodeId } from '../../src/base/model/ids.ts';
+import { GrpcTransport } from '../../src/base/rpc/grpc/grpc-transport.ts';
+import { HandlerTable } from '../../src/base/rpc/method.ts';
+import { exchangeMethod, PEER_MESSAGE_BYTES_MAX } from '../../src/core/quorum/peers/peer-frames.ts';
+import { PeerLinks, type PeerReceiver } from '../../src/core/quorum/peers/peer-network.ts';
+import type { Member } from '../../src/core/raft/configuration.ts';
+import type { RaftMessage } from '../../src/core/raft/messages.ts';
 import { roomyListener } from '../support/listen-options.ts';
 import { type LogLine, recordingLogger } from '../support/recording-logger.ts';
 

@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { nodeEnv } from '../../src/base/env/node-env.ts';
+import { silentLogger } from '../../src/base/telemetry/logger.ts';
 import { connect } from '../../src/client/main.ts';
-import { nodeEnv } from '../../src/env/node-env.ts';
 import { startServer } from '../../src/server/main.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
 import { startBroker } from '../../src/testing/main.ts';
 import { issue } from '../support/certificates.ts';
 import { freePort } from '../support/ports.ts';

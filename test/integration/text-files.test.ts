@@ -5,17 +5,17 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { nodeEnv } from '../../src/base/env/node-env.ts';
+import { newKey } from '../../src/base/object-store/age-key.ts';
+import { readProfile } from '../../src/base/object-store/s3-profile.ts';
 import { connect } from '../../src/client/main.ts';
-import { nodeEnv } from '../../src/env/node-env.ts';
-import { newKey } from '../../src/object-store/age-key.ts';
-import { readProfile } from '../../src/object-store/s3-profile.ts';
 import { readAccessFile } from '../../src/server/security/access-file.ts';
 import { startBroker } from '../../src/testing/main.ts';
 import { issue } from '../support/certificates.ts';
 import { BrokerProcess, TemporaryFolder } from '../support/processes.ts';
 import { tokenIssuer } from '../support/token-issuer.ts';
 import { varve } from '../unit/cli/run-varve.ts';
-import { read } from '../unit/kafka-import/properties/reading.ts';
+import { read } from '../unit/features/kafka-import/properties/reading.ts';
 import { consoleNode } from './console-node.ts';
 
 const ENCODINGS: Record<string, (text: string) => Buffer> = {

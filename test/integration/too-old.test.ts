@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { LOWEST_LEVEL } from '../../src/base/model/features.ts';
 import { connect } from '../../src/client/main.ts';
-import { LOWEST_LEVEL } from '../../src/model/features.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
 import { valuesOf } from '../support/every-feature.ts';
 import { releasedClient, releasedProgram } from '../support/released-program.ts';

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
+import { producerId } from '../../src/base/model/ids.ts';
 import type { Client } from '../../src/client/main.ts';
-import { producerId } from '../../src/model/ids.ts';
 import { until } from '../support/cluster-processes.ts';
 import { KafkaCaller, produceRequest } from '../support/kafka-caller.ts';
-import { transactionalBatch } from '../unit/broker/transactions/transaction-world.ts';
+import { transactionalBatch } from '../unit/core/broker/transactions/transaction-world.ts';
 import { FrozenData, finishUpgrade } from './frozen-data.ts';
 
 const IDS = [1, 2, 3];

@@ -1,12 +1,12 @@
 import { readdirSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { nodeEnv } from '../../src/base/env/node-env.ts';
+import { NodeStores } from '../../src/base/env/node-stores.ts';
+import { windowsFiles } from '../../src/base/env/windows-files.ts';
+import { GrpcTransport } from '../../src/base/rpc/grpc/grpc-transport.ts';
+import { noMetrics } from '../../src/base/telemetry/no-metrics.ts';
 import { connect } from '../../src/client/main.ts';
-import { nodeEnv } from '../../src/env/node-env.ts';
-import { NodeStores } from '../../src/env/node-stores.ts';
-import { windowsFiles } from '../../src/env/windows-files.ts';
-import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
 import { Server } from '../../src/server/server.ts';
-import { noMetrics } from '../../src/telemetry/no-metrics.ts';
 import { TemporaryFolder } from '../support/processes.ts';
 import { type LogLine, recordingLogger } from '../support/recording-logger.ts';
 import { WindowsDisk } from '../support/windows-disk.ts';

@@ -1,13 +1,13 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { candidatesFor, matches } from '../../src/access/acl-filter.ts';
-import { isAllowed, isAllowedOnAny } from '../../src/access/decision.ts';
-import { accessRecords, allAcls, noAccess, replayAccess } from '../../src/metadata/access.ts';
+import { aclText, OPERATIONS } from '../../src/base/model/acl.ts';
+import { candidatesFor, matches } from '../../src/core/access/acl-filter.ts';
+import { isAllowed, isAllowedOnAny } from '../../src/core/access/decision.ts';
+import { accessRecords, allAcls, noAccess, replayAccess } from '../../src/core/metadata/access.ts';
 import {
   decodeMetadataRecord,
   encodeMetadataRecord,
-} from '../../src/metadata/metadata-record-codec.ts';
-import { aclText, OPERATIONS } from '../../src/model/acl.ts';
+} from '../../src/core/metadata/metadata-record-codec.ts';
 import { effort } from '../support/effort.ts';
 import '../support/property-seed.ts';
 

@@ -1,19 +1,19 @@
 import * as fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
-import { CorruptError } from '../../src/codec/reader.ts';
-import { keyMethods } from '../../src/rpc/api/key-service.ts';
-import { fetchMethod, produceMethod } from '../../src/rpc/api/log-service.ts';
-import { MAX_ENTRIES } from '../../src/rpc/api/message-limits.ts';
-import { workMethod } from '../../src/rpc/api/queue-service.ts';
-import { recordMethods } from '../../src/rpc/api/record-service.ts';
-import { scheduleMethod } from '../../src/rpc/api/schedule-service.ts';
-import type { MessageCodec } from '../../src/rpc/method.ts';
-import { EncodedEntries } from '../../src/rpc/protobuf/encoded-entries.ts';
+import { CorruptError } from '../../src/base/codec/reader.ts';
+import { keyMethods } from '../../src/base/rpc/api/key-service.ts';
+import { fetchMethod, produceMethod } from '../../src/base/rpc/api/log-service.ts';
+import { MAX_ENTRIES } from '../../src/base/rpc/api/message-limits.ts';
+import { workMethod } from '../../src/base/rpc/api/queue-service.ts';
+import { recordMethods } from '../../src/base/rpc/api/record-service.ts';
+import { scheduleMethod } from '../../src/base/rpc/api/schedule-service.ts';
+import type { MessageCodec } from '../../src/base/rpc/method.ts';
+import { EncodedEntries } from '../../src/base/rpc/protobuf/encoded-entries.ts';
 import { effort } from '../support/effort.ts';
 import { loadProto } from '../support/load-proto.ts';
 
-/** The codecs of src/rpc/api against protobufjs, on messages of every kind and on bytes of none. */
+/** The codecs of src/base/rpc/api against protobufjs, on messages of every kind and on bytes of none. */
 const roots = {
   log: loadProto('varve/v1/log.proto'),
   key: loadProto('varve/v1/key.proto'),

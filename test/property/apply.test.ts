@@ -1,15 +1,15 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { stringify } from 'yaml';
-import { printFile } from '../../src/apply/print-file.ts';
-import { readCluster } from '../../src/apply/read-cluster.ts';
+import { aclsOf } from '../../src/base/model/grants.ts';
+import { covers, unionOf } from '../../src/base/model/queue-filter.ts';
 import { filterOf, jobFilterOf } from '../../src/client/admin/queue-spec.ts';
-import { aclsOf } from '../../src/model/grants.ts';
-import { covers, unionOf } from '../../src/model/queue-filter.ts';
+import { printFile } from '../../src/tools/apply/print-file.ts';
+import { readCluster } from '../../src/tools/apply/read-cluster.ts';
 import { clientWorld } from '../support/client-world.ts';
 import { effort } from '../support/effort.ts';
 import '../support/property-seed.ts';
-import { apply } from '../unit/apply/applying.ts';
+import { apply } from '../unit/tools/apply/applying.ts';
 
 const of = fc.constantFrom;
 const some = (model: object, ...requiredKeys: string[]) => fc.record(model, { requiredKeys });

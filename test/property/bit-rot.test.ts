@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { memoryEnv } from '../../src/env/memory-env.ts';
-import { nodeEnv } from '../../src/env/node-env.ts';
+import { memoryEnv } from '../../src/base/env/memory-env.ts';
+import { nodeEnv } from '../../src/base/env/node-env.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { effort } from '../support/effort.ts';
 import { observe } from './rot-observation.ts';

@@ -1,17 +1,24 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { unregisterBroker } from '../../src/controller/brokers/unregister-broker.ts';
-import { ChangePlan } from '../../src/controller/change-plan.ts';
-import { changeIsr } from '../../src/controller/partitions/change-isr.ts';
-import { reassignPartitions } from '../../src/controller/partitions/reassign-partitions.ts';
+import { ApiError, Errors } from '../../src/base/model/errors.ts';
+import {
+  type BrokerEpoch,
+  NO_BROKER_EPOCH,
+  type NodeId,
+  nodeId,
+} from '../../src/base/model/ids.ts';
+import { unregisterBroker } from '../../src/core/controller/brokers/unregister-broker.ts';
+import { ChangePlan } from '../../src/core/controller/change-plan.ts';
+import { changeIsr } from '../../src/core/controller/partitions/change-isr.ts';
+import { reassignPartitions } from '../../src/core/controller/partitions/reassign-partitions.ts';
 import {
   alterTopicConfigs,
   createPartitions,
   deleteTopics,
-} from '../../src/controller/topics/change-topics.ts';
-import { createTopics } from '../../src/controller/topics/create-topics.ts';
-import { TopicConfigRules } from '../../src/controller/topics/topic-configs.ts';
-import { topicLogSettings } from '../../src/log/topic-config.ts';
+} from '../../src/core/controller/topics/change-topics.ts';
+import { createTopics } from '../../src/core/controller/topics/create-topics.ts';
+import { TopicConfigRules } from '../../src/core/controller/topics/topic-configs.ts';
+import { topicLogSettings } from '../../src/core/log/topic-config.ts';
 import {
   emptyImage,
   imageRecords,
@@ -20,11 +27,9 @@ import {
   type PartitionImage,
   replay,
   type TopicImage,
-} from '../../src/metadata/image.ts';
-import type { MetadataRecord } from '../../src/metadata/metadata-records.ts';
-import { minInSyncOf } from '../../src/metadata/topic-safety.ts';
-import { ApiError, Errors } from '../../src/model/errors.ts';
-import { type BrokerEpoch, NO_BROKER_EPOCH, type NodeId, nodeId } from '../../src/model/ids.ts';
+} from '../../src/core/metadata/image.ts';
+import type { MetadataRecord } from '../../src/core/metadata/metadata-records.ts';
+import { minInSyncOf } from '../../src/core/metadata/topic-safety.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { ClusterMetadata } from '../support/cluster-metadata.ts';
 

@@ -1,20 +1,20 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { encodedRecords } from '../../src/controller/metadata-replica.ts';
-import { alterableSettings } from '../../src/controller/settings/alter-broker-configs.ts';
-import { ownGroupSettings } from '../../src/controller/settings/alter-group-configs.ts';
-import { inertTopicSettings } from '../../src/log/inert-settings.ts';
-import { topicLogDefaultSettings, topicLogSettings } from '../../src/log/topic-config.ts';
-import { GROUPS_TOPIC, topicByName } from '../../src/metadata/image.ts';
-import { ApiError } from '../../src/model/errors.ts';
-import { adminMethods, groupMethods } from '../../src/rpc/api/services.ts';
-import { RpcError } from '../../src/rpc/transport.ts';
+import { ApiError } from '../../src/base/model/errors.ts';
+import { adminMethods, groupMethods } from '../../src/base/rpc/api/services.ts';
+import { RpcError } from '../../src/base/rpc/transport.ts';
+import { encodedRecords } from '../../src/core/controller/metadata-replica.ts';
+import { alterableSettings } from '../../src/core/controller/settings/alter-broker-configs.ts';
+import { ownGroupSettings } from '../../src/core/controller/settings/alter-group-configs.ts';
+import { inertTopicSettings } from '../../src/core/log/inert-settings.ts';
+import { topicLogDefaultSettings, topicLogSettings } from '../../src/core/log/topic-config.ts';
+import { GROUPS_TOPIC, topicByName } from '../../src/core/metadata/image.ts';
 import { messagesOf, versionsOf } from '../support/kafka-messages.ts';
 import { apiNamed } from '../support/kafka-requests.ts';
-import { BrokerWorld, item, told } from '../unit/broker/broker-world.ts';
-import { ApiWorld } from '../unit/grpc/api-world.ts';
-import { ConnectionWorld } from '../unit/kafka/connection-world.ts';
-import { makeBatch } from '../unit/log/log-world.ts';
+import { ApiWorld } from '../unit/api/grpc/api-world.ts';
+import { ConnectionWorld } from '../unit/api/kafka/connection-world.ts';
+import { BrokerWorld, item, told } from '../unit/core/broker/broker-world.ts';
+import { makeBatch } from '../unit/core/log/log-world.ts';
 
 /** Mostly what works, so that odd values get as far as the metadata and the log of groups. */
 const mostly = (usual, ...odd) =>

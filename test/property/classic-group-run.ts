@@ -1,7 +1,7 @@
-import { ClassicGroup } from '../../src/group/classic-group.ts';
-import type { JoinGroupResult, SyncGroupResult } from '../../src/group/classic-messages.ts';
-import type { StoredGroup } from '../../src/group/group-records.ts';
-import { Errors } from '../../src/model/errors.ts';
+import { Errors } from '../../src/base/model/errors.ts';
+import { ClassicGroup } from '../../src/core/group/classic-group.ts';
+import type { JoinGroupResult, SyncGroupResult } from '../../src/core/group/classic-messages.ts';
+import type { StoredGroup } from '../../src/core/group/group-records.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 
 const PARTITIONS = 6;

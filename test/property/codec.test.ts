@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { ByteReader, CorruptError } from '../../src/codec/reader.ts';
-import { ByteWriter, varintBytes, varlongBytes } from '../../src/codec/writer.ts';
+import { ByteReader, CorruptError } from '../../src/base/codec/reader.ts';
+import { ByteWriter, varintBytes, varlongBytes } from '../../src/base/codec/writer.ts';
 
 const int = (bits: number) => fc.integer({ min: -(2 ** (bits - 1)), max: 2 ** (bits - 1) - 1 });
 const LONG = 2 ** 52;

@@ -1,11 +1,11 @@
-import type { Compression } from '../../src/codec/compression.ts';
-import { MemoryFiles } from '../../src/env/memory-files.ts';
-import { ProducerStates } from '../../src/log/derived/producers/producer-states.ts';
-import { verifyFolder } from '../../src/log/recovery/inspect.ts';
-import { leaderEpoch, offset, producerId } from '../../src/model/ids.ts';
-import { BatchView } from '../../src/records/batch-view.ts';
+import type { Compression } from '../../src/base/codec/compression.ts';
+import { MemoryFiles } from '../../src/base/env/memory-files.ts';
+import { leaderEpoch, offset, producerId } from '../../src/base/model/ids.ts';
+import { ProducerStates } from '../../src/core/log/derived/producers/producer-states.ts';
+import { verifyFolder } from '../../src/core/log/recovery/inspect.ts';
+import { BatchView } from '../../src/core/records/batch-view.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
-import { FOLDER, keyedBatch, LogWorld, recordsIn } from '../unit/log/log-world.ts';
+import { FOLDER, keyedBatch, LogWorld, recordsIn } from '../unit/core/log/log-world.ts';
 
 const STEPS = 60;
 const DELETE_RETENTION_MS = 4000;

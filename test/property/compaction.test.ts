@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { offset } from '../../src/model/ids.ts';
+import { offset } from '../../src/base/model/ids.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { effort, isFull } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
-import { keyedBatch, LogWorld, recordsIn } from '../unit/log/log-world.ts';
+import { keyedBatch, LogWorld, recordsIn } from '../unit/core/log/log-world.ts';
 import { CompactionRun } from './compaction-run.ts';
 
 const SEEDS = effort(60);

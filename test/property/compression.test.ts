@@ -1,11 +1,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { DecompressedTooLargeError } from '../../src/codec/bounded-output.ts';
-import { Compression, compress, decompress } from '../../src/codec/compression.ts';
-import { crc32c } from '../../src/codec/crc32c.ts';
-import { decodeLz4Frame } from '../../src/codec/lz4-frame.ts';
-import { CorruptError } from '../../src/codec/reader.ts';
-import { decodeSnappy } from '../../src/codec/snappy.ts';
+import { DecompressedTooLargeError } from '../../src/base/codec/bounded-output.ts';
+import { Compression, compress, decompress } from '../../src/base/codec/compression.ts';
+import { crc32c } from '../../src/base/codec/crc32c.ts';
+import { decodeLz4Frame } from '../../src/base/codec/lz4-frame.ts';
+import { CorruptError } from '../../src/base/codec/reader.ts';
+import { decodeSnappy } from '../../src/base/codec/snappy.ts';
 import { effort } from '../support/effort.ts';
 import { foreignLz4, foreignSnappy } from '../support/foreign-codecs.ts';
 

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { CoordinatorRuntime } from '../../src/coordinator/coordinator-runtime.ts';
-import { ApiError, Errors } from '../../src/model/errors.ts';
+import { ApiError, Errors } from '../../src/base/model/errors.ts';
+import { CoordinatorRuntime } from '../../src/core/coordinator/coordinator-runtime.ts';
 
 type Step =
   | { readonly do: 'write'; readonly records: number }

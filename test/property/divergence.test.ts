@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { LeaderEpochs } from '../../src/log/format/leader-epochs.ts';
-import { divergence, endOf, truncationOffset } from '../../src/replication/divergence.ts';
+import { LeaderEpochs } from '../../src/core/log/format/leader-epochs.ts';
+import { divergence, endOf, truncationOffset } from '../../src/core/replication/divergence.ts';
 
 /** A log is the leader epoch of each of its records. */
 const logOf = (records) => {

@@ -1,4 +1,4 @@
-import { endOf } from '../../src/replication/divergence.ts';
+import { endOf } from '../../src/core/replication/divergence.ts';
 import { epochLog } from '../support/epoch-log.ts';
 
 // A log of the election model is a string with the leader epoch of each record, and perhaps a marker:

@@ -1,11 +1,11 @@
-import { handOver } from '../../src/controller/partitions/hand-over.ts';
+import { handOver } from '../../src/core/controller/partitions/hand-over.ts';
 import {
   changePartition,
   resignLeaderships,
   takeLeaderships,
-} from '../../src/controller/partitions/partition-changes.ts';
-import { continues, predates, skipsRecords } from '../../src/replication/divergence.ts';
-import { awaitedReplicas, findSuccessor } from '../../src/replication/successor.ts';
+} from '../../src/core/controller/partitions/partition-changes.ts';
+import { continues, predates, skipsRecords } from '../../src/core/replication/divergence.ts';
+import { awaitedReplicas, findSuccessor } from '../../src/core/replication/successor.ts';
 import {
   deletedBefore,
   epochLogOf,

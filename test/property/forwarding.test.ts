@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { ApiError } from '../../src/model/errors.ts';
-import { supportedFeatures } from '../../src/model/features.ts';
-import { NO_BROKER_EPOCH, nodeId } from '../../src/model/ids.ts';
+import { ApiError } from '../../src/base/model/errors.ts';
+import { supportedFeatures } from '../../src/base/model/features.ts';
+import { NO_BROKER_EPOCH, nodeId } from '../../src/base/model/ids.ts';
 import { ControllerCluster, type ControllerNode } from '../support/controller-cluster.ts';
 import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';

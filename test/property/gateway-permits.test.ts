@@ -1,11 +1,11 @@
 import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
+import { Sessions } from '../../src/api/gateway/sessions.ts';
 import { partsOf } from '../../src/client/client.ts';
 import { FetchConnection } from '../../src/client/consumer/fetch-connection.ts';
-import { Sessions } from '../../src/gateway/sessions.ts';
 import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
-import { gatewayWorld, numbers } from '../unit/gateway/gateway-world.ts';
+import { gatewayWorld, numbers } from '../unit/api/gateway/gateway-world.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const ROUNDS = 5;

@@ -1,12 +1,12 @@
 import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
-import { Sessions } from '../../src/gateway/sessions.ts';
-import { RpcCode } from '../../src/rpc/transport.ts';
+import { Sessions } from '../../src/api/gateway/sessions.ts';
+import { RpcCode } from '../../src/base/rpc/transport.ts';
 import { withDistances } from '../support/distances.ts';
 import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
 import { hostOf } from '../support/server-cluster.ts';
-import { gatewayWorld, numbers } from '../unit/gateway/gateway-world.ts';
+import { gatewayWorld, numbers } from '../unit/api/gateway/gateway-world.ts';
 
 const MAX_BACKLOG_BYTES = 1_800_000;
 /** A caller starves if so many calls in a row, and so much time, bring no record. */

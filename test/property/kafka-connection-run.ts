@@ -1,12 +1,12 @@
 import type { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { framed, requestHeader } from '../support/kafka-requests.ts';
-import { BrokerWorld } from '../unit/broker/broker-world.ts';
 import {
   type Begun,
   ConnectionWorld,
   type ScriptedName,
   type ScriptedResponse,
-} from '../unit/kafka/connection-world.ts';
+} from '../unit/api/kafka/connection-world.ts';
+import { BrokerWorld } from '../unit/core/broker/broker-world.ts';
 
 const REQUESTS = 25;
 const MAX_FRAME_BYTES = 2048;

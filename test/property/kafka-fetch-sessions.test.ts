@@ -3,10 +3,10 @@ import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { accessOf } from '../support/access-world.ts';
 import { KafkaFetcher, type Position } from '../support/kafka-fetcher.ts';
 import { firstSeed } from '../support/property-seed.ts';
-import { item } from '../unit/broker/broker-world.ts';
-import { TransactionWorld } from '../unit/broker/transactions/transaction-world.ts';
-import { ConnectionWorld } from '../unit/kafka/connection-world.ts';
-import { makeBatch } from '../unit/log/log-world.ts';
+import { ConnectionWorld } from '../unit/api/kafka/connection-world.ts';
+import { item } from '../unit/core/broker/broker-world.ts';
+import { TransactionWorld } from '../unit/core/broker/transactions/transaction-world.ts';
+import { makeBatch } from '../unit/core/log/log-world.ts';
 
 const SEEDS = 8;
 const STEPS = 120;

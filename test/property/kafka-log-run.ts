@@ -1,11 +1,11 @@
-import { idBytes } from '../../src/kafka/topics.ts';
-import { topicByName } from '../../src/metadata/image.ts';
-import { BatchView } from '../../src/records/batch-view.ts';
+import { idBytes } from '../../src/api/kafka/topics.ts';
+import { topicByName } from '../../src/core/metadata/image.ts';
+import { BatchView } from '../../src/core/records/batch-view.ts';
 import type { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { apiNamed, requestFrame, responseOf } from '../support/kafka-requests.ts';
-import { BrokerWorld } from '../unit/broker/broker-world.ts';
-import { ConnectionWorld } from '../unit/kafka/connection-world.ts';
-import { makeBatch } from '../unit/log/log-world.ts';
+import { ConnectionWorld } from '../unit/api/kafka/connection-world.ts';
+import { BrokerWorld } from '../unit/core/broker/broker-world.ts';
+import { makeBatch } from '../unit/core/log/log-world.ts';
 
 const PARTITIONS = 3;
 const NO_ID = new Uint8Array(16);

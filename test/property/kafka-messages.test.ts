@@ -1,11 +1,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { ByteReader, CorruptError } from '../../src/codec/reader.ts';
-import type { Api } from '../../src/kafka/api.ts';
-import { servedApis } from '../../src/kafka/api-table.ts';
-import { messageCodec } from '../../src/kafka/message-codec.ts';
-import { readClientId, readRequestHeader } from '../../src/kafka/request-header.ts';
-import { includes } from '../../src/kafka/versions.ts';
+import type { Api } from '../../src/api/kafka/api.ts';
+import { servedApis } from '../../src/api/kafka/api-table.ts';
+import { messageCodec } from '../../src/api/kafka/message-codec.ts';
+import { readClientId, readRequestHeader } from '../../src/api/kafka/request-header.ts';
+import { includes } from '../../src/api/kafka/versions.ts';
+import { ByteReader, CorruptError } from '../../src/base/codec/reader.ts';
 import { kafkaCorpus } from '../fuzz/kafka-corpus.ts';
 import { mutate } from '../fuzz/mutate.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';

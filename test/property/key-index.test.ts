@@ -1,10 +1,15 @@
 import { expect, test } from 'vitest';
-import { hasFlag, offsetOf, pointerTo, TOMBSTONE } from '../../src/log/derived/keys/entries.ts';
-import { leaderEpoch, offset } from '../../src/model/ids.ts';
+import { leaderEpoch, offset } from '../../src/base/model/ids.ts';
+import {
+  hasFlag,
+  offsetOf,
+  pointerTo,
+  TOMBSTONE,
+} from '../../src/core/log/derived/keys/entries.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { effort, isFull } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
-import { keyedBatch, LogWorld, recordsIn } from '../unit/log/log-world.ts';
+import { keyedBatch, LogWorld, recordsIn } from '../unit/core/log/log-world.ts';
 
 const SEEDS = effort(120);
 const STEPS = 70;

@@ -2,7 +2,13 @@ import { expect, test } from 'vitest';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
-import { brokerConfig, JOURNAL, LogWorld, makeBatch, smallTopic } from '../unit/log/log-world.ts';
+import {
+  brokerConfig,
+  JOURNAL,
+  LogWorld,
+  makeBatch,
+  smallTopic,
+} from '../unit/core/log/log-world.ts';
 
 const SEEDS = effort(750);
 const STEPS = 90;

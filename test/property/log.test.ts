@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
-import { LogRun } from '../unit/log/log-run.ts';
+import { LogRun } from '../unit/core/log/log-run.ts';
 
 /** What a run of this many seeds must have done, else it proves nothing. */
 const deeds = [

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { FileError } from '../../src/env/ports.ts';
-import { NewerFormatError } from '../../src/metadata/metadata-record-codec.ts';
-import { DamagedMetadataError } from '../../src/quorum/storage/damaged-metadata-error.ts';
+import { FileError } from '../../src/base/env/ports.ts';
+import { NewerFormatError } from '../../src/core/metadata/metadata-record-codec.ts';
+import { DamagedMetadataError } from '../../src/core/quorum/storage/damaged-metadata-error.ts';
 import { ViolationError } from '../simulation/crash-states/expected-logs.ts';
 import { MetadataSession } from '../simulation/crash-states/metadata-session.ts';
 import { rotFile, rotStore } from '../simulation/env/bit-rot.ts';

@@ -1,18 +1,9 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { CorruptError } from '../../src/codec/reader.ts';
-import { SCRAM, SCRAM_MECHANISMS } from '../../src/codec/scram.ts';
-import { QUOTA_KEYS } from '../../src/metadata/access.ts';
-import { emptyImage, imageRecords, type MetadataImage, replay } from '../../src/metadata/image.ts';
-import { changedTopics } from '../../src/metadata/image-delta.ts';
-import {
-  decodeMetadataRecord,
-  encodeMetadataRecord,
-  NewerFormatError,
-} from '../../src/metadata/metadata-record-codec.ts';
-import type { MetadataRecord, RegisterBrokerRecord } from '../../src/metadata/metadata-records.ts';
-import { OPERATIONS, RESOURCES } from '../../src/model/acl.ts';
-import { supportedFeatures } from '../../src/model/features.ts';
+import { CorruptError } from '../../src/base/codec/reader.ts';
+import { SCRAM, SCRAM_MECHANISMS } from '../../src/base/codec/scram.ts';
+import { OPERATIONS, RESOURCES } from '../../src/base/model/acl.ts';
+import { supportedFeatures } from '../../src/base/model/features.ts';
 import {
   brokerEpoch,
   leaderEpoch,
@@ -21,8 +12,25 @@ import {
   producerId,
   type TopicId,
   topicId,
-} from '../../src/model/ids.ts';
-import { PersistentMap } from '../../src/model/persistent-map.ts';
+} from '../../src/base/model/ids.ts';
+import { PersistentMap } from '../../src/base/model/persistent-map.ts';
+import { QUOTA_KEYS } from '../../src/core/metadata/access.ts';
+import {
+  emptyImage,
+  imageRecords,
+  type MetadataImage,
+  replay,
+} from '../../src/core/metadata/image.ts';
+import { changedTopics } from '../../src/core/metadata/image-delta.ts';
+import {
+  decodeMetadataRecord,
+  encodeMetadataRecord,
+  NewerFormatError,
+} from '../../src/core/metadata/metadata-record-codec.ts';
+import type {
+  MetadataRecord,
+  RegisterBrokerRecord,
+} from '../../src/core/metadata/metadata-records.ts';
 import { registrationRecord } from '../support/broker-registration.ts';
 
 // A few keys collide in all 32 bits of their hash.

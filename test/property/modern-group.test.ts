@@ -1,17 +1,20 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { replayModern } from '../../src/group/modern-group.ts';
-import { heartbeat } from '../../src/group/modern-heartbeat.ts';
-import { stateOf } from '../../src/group/modern-queries.ts';
-import { decodeModernRecord, encodeModernRecord } from '../../src/group/modern-record-codec.ts';
+import { ApiError } from '../../src/base/model/errors.ts';
+import { replayModern } from '../../src/core/group/modern-group.ts';
+import { heartbeat } from '../../src/core/group/modern-heartbeat.ts';
+import { stateOf } from '../../src/core/group/modern-queries.ts';
+import {
+  decodeModernRecord,
+  encodeModernRecord,
+} from '../../src/core/group/modern-record-codec.ts';
 import {
   fenceMember,
   fenceSlowMember,
   revocationDeadline,
   updateMetadata,
-} from '../../src/group/modern-upkeep.ts';
-import { ApiError } from '../../src/model/errors.ts';
-import { beat, join, settings, topic, topicsOf } from '../unit/group/modern-fixtures.ts';
+} from '../../src/core/group/modern-upkeep.ts';
+import { beat, join, settings, topic, topicsOf } from '../unit/core/group/modern-fixtures.ts';
 
 const CLIENTS = 5;
 const NAMES = ['a', 'b', 'c'];

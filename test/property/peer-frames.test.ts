@@ -1,12 +1,12 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { crc32c } from '../../src/codec/crc32c.ts';
-import { CorruptError } from '../../src/codec/reader.ts';
-import { leaderEpoch, nodeId } from '../../src/model/ids.ts';
-import { introduceMethod } from '../../src/quorum/bootstrap/introduce-codec.ts';
-import { exchangeMethod, type PeerFrame } from '../../src/quorum/peers/peer-frames.ts';
-import type { Entry } from '../../src/raft/entry.ts';
-import type { RaftMessage } from '../../src/raft/messages.ts';
+import { crc32c } from '../../src/base/codec/crc32c.ts';
+import { CorruptError } from '../../src/base/codec/reader.ts';
+import { leaderEpoch, nodeId } from '../../src/base/model/ids.ts';
+import { introduceMethod } from '../../src/core/quorum/bootstrap/introduce-codec.ts';
+import { exchangeMethod, type PeerFrame } from '../../src/core/quorum/peers/peer-frames.ts';
+import type { Entry } from '../../src/core/raft/entry.ts';
+import type { RaftMessage } from '../../src/core/raft/messages.ts';
 import { effort } from '../support/effort.ts';
 import { loadProto } from '../support/load-proto.ts';
 

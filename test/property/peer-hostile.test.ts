@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
-import { leaderEpoch, nodeId } from '../../src/model/ids.ts';
-import { introduceMethod } from '../../src/quorum/bootstrap/introduce-codec.ts';
+import { leaderEpoch, nodeId } from '../../src/base/model/ids.ts';
+import type { Channel, MessageStream, StreamEvents } from '../../src/base/rpc/transport.ts';
+import { introduceMethod } from '../../src/core/quorum/bootstrap/introduce-codec.ts';
 import {
   exchangeMethod,
   PEER_MESSAGE_BYTES_MAX,
   type PeerFrame,
   PROTOCOL_VERSION,
-} from '../../src/quorum/peers/peer-frames.ts';
-import type { Channel, MessageStream, StreamEvents } from '../../src/rpc/transport.ts';
+} from '../../src/core/quorum/peers/peer-frames.ts';
 import { SimulatedMachine } from '../simulation/env/simulated-env.ts';
 import { NodeWorld } from '../simulation/quorum/node-world.ts';
 import { effort } from '../support/effort.ts';

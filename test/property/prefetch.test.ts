@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { fetchMethod } from '../../src/base/rpc/api/log-service.ts';
 import { FetchConnection } from '../../src/client/consumer/fetch-connection.ts';
 import { PrefetchBudget } from '../../src/client/consumer/prefetch-budget.ts';
-import { fetchMethod } from '../../src/rpc/api/log-service.ts';
 
 /**
  * A stream, with the credit as its broker counts it and the batches that the reader has not taken.

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { Errors } from '../../src/base/model/errors.ts';
 import { outcomesOf } from '../../src/client/admin/failed-items.ts';
-import { Errors } from '../../src/model/errors.ts';
 import { clientWorld } from '../support/client-world.ts';
 import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { delay } from '../../src/env/abortable.ts';
-import { Errors } from '../../src/model/errors.ts';
+import { delay } from '../../src/base/env/abortable.ts';
+import { Errors } from '../../src/base/model/errors.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { effort } from '../support/effort.ts';
 import { refuseWith } from '../support/faulty-transport.ts';

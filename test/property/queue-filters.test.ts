@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { declareFilter } from '../../src/controller/queues/filter-history.ts';
-import { canonicalFilter, covers, unionOf } from '../../src/model/queue-filter.ts';
-import { matcherOf } from '../../src/queue/job-filter.ts';
+import { canonicalFilter, covers, unionOf } from '../../src/base/model/queue-filter.ts';
+import { declareFilter } from '../../src/features/queues/controller/filter-history.ts';
+import { matcherOf } from '../../src/features/queues/rules/job-filter.ts';
 
 const values = fc.shuffledSubarray(['x', 'y'], { minLength: 1 });
 const filters = fc.record({

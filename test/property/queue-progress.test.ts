@@ -1,14 +1,14 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { RpcCode } from '../../src/base/rpc/transport.ts';
 import { outcomesOf } from '../../src/client/admin/failed-items.ts';
-import { RpcCode } from '../../src/rpc/transport.ts';
 import { withDistances } from '../support/distances.ts';
 import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
 import { upTo } from '../support/queue-world.ts';
 import { passwordOf } from '../support/secured-world.ts';
 import { hostOf } from '../support/server-cluster.ts';
-import { gatewayWorld } from '../unit/gateway/gateway-world.ts';
+import { gatewayWorld } from '../unit/api/gateway/gateway-world.ts';
 
 /** An endless backlog begins with three such batches, and gets a new one for each that has begun. */
 const BATCH = 150;

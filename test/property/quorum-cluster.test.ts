@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ApiError } from '../../src/model/errors.ts';
+import { ApiError } from '../../src/base/model/errors.ts';
 import { DriverCluster, type DriverNode } from '../simulation/quorum/driver-cluster.ts';
 import { firstSeed } from '../support/property-seed.ts';
 

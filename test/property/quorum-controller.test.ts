@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { Controller } from '../../src/controller/controller.ts';
-import type { Env } from '../../src/env/ports.ts';
-import { topicByName } from '../../src/metadata/image.ts';
-import { NO_BROKER_EPOCH, nodeId } from '../../src/model/ids.ts';
-import { MetadataQuorum, NO_PEERS } from '../../src/quorum/metadata-quorum.ts';
+import type { Env } from '../../src/base/env/ports.ts';
+import { NO_BROKER_EPOCH, nodeId } from '../../src/base/model/ids.ts';
+import { silentLogger } from '../../src/base/telemetry/logger.ts';
+import { Controller } from '../../src/core/controller/controller.ts';
+import { topicByName } from '../../src/core/metadata/image.ts';
+import { MetadataQuorum, NO_PEERS } from '../../src/core/quorum/metadata-quorum.ts';
 import { controllerFeatures } from '../../src/server/wiring/controller-features.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
 import { simulatedEnv } from '../simulation/env/simulated-env.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { type AskedController, asked } from '../support/asked-controller.ts';

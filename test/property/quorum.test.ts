@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import type { Env, KeyValueStore, StoreOperation } from '../../src/env/ports.ts';
-import { bootstrapRecords } from '../../src/metadata/bootstrap-records.ts';
-import { nodeId } from '../../src/model/ids.ts';
-import { DamagedMetadataError } from '../../src/quorum/storage/damaged-metadata-error.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
+import type { Env, KeyValueStore, StoreOperation } from '../../src/base/env/ports.ts';
+import { nodeId } from '../../src/base/model/ids.ts';
+import { silentLogger } from '../../src/base/telemetry/logger.ts';
+import { bootstrapRecords } from '../../src/core/metadata/bootstrap-records.ts';
+import { DamagedMetadataError } from '../../src/core/quorum/storage/damaged-metadata-error.ts';
 import { type SimulatedMachine, simulatedEnv } from '../simulation/env/simulated-env.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { effort } from '../support/effort.ts';

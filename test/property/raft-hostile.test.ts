@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { DEFAULT_RAFT_CONFIG } from '../../src/raft/raft-config.ts';
+import { DEFAULT_RAFT_CONFIG } from '../../src/core/raft/raft-config.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { type Envelope, memberOf, RaftCluster } from '../simulation/raft/raft-cluster.ts';
 import { firstSeed } from '../support/property-seed.ts';

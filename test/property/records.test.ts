@@ -1,15 +1,15 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Compression } from '../../src/codec/compression.ts';
-import { crc32c } from '../../src/codec/crc32c.ts';
-import { ByteReader, CorruptError } from '../../src/codec/reader.ts';
-import { producerId } from '../../src/model/ids.ts';
-import { BatchBuilder } from '../../src/records/batch-builder.ts';
-import { BATCH_HEADER_BYTES, BatchField, BatchView } from '../../src/records/batch-view.ts';
-import { readControlRecord } from '../../src/records/control-batch.ts';
-import type { NewRecord } from '../../src/records/record.ts';
-import { RecordCursor } from '../../src/records/record-cursor.ts';
-import { checkClientBatch, splitBatches } from '../../src/records/validate-batch.ts';
+import { Compression } from '../../src/base/codec/compression.ts';
+import { crc32c } from '../../src/base/codec/crc32c.ts';
+import { ByteReader, CorruptError } from '../../src/base/codec/reader.ts';
+import { producerId } from '../../src/base/model/ids.ts';
+import { BatchBuilder } from '../../src/core/records/batch-builder.ts';
+import { BATCH_HEADER_BYTES, BatchField, BatchView } from '../../src/core/records/batch-view.ts';
+import { readControlRecord } from '../../src/core/records/control-batch.ts';
+import type { NewRecord } from '../../src/core/records/record.ts';
+import { RecordCursor } from '../../src/core/records/record-cursor.ts';
+import { checkClientBatch, splitBatches } from '../../src/core/records/validate-batch.ts';
 import { effort } from '../support/effort.ts';
 
 const MAX = 1024 * 1024;

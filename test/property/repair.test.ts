@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { isMoving, targetOf } from '../../src/metadata/partition-health.ts';
-import { minInSyncOf } from '../../src/metadata/topic-safety.ts';
-import { ApiError } from '../../src/model/errors.ts';
+import { ApiError } from '../../src/base/model/errors.ts';
+import { isMoving, targetOf } from '../../src/core/metadata/partition-health.ts';
+import { minInSyncOf } from '../../src/core/metadata/topic-safety.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';

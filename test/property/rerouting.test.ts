@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { Errors } from '../../src/base/model/errors.ts';
 import { partitionForKey } from '../../src/client/producer/partitioner.ts';
-import { Errors } from '../../src/model/errors.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { anotherClient, type ClientWorld, clientWorld } from '../support/client-world.ts';
 import { effort } from '../support/effort.ts';

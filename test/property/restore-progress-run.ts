@@ -1,11 +1,11 @@
 import { expect } from 'vitest';
-import { inCluster, readProgress } from '../../src/backup/restore/progress.ts';
 import { outcomesOf } from '../../src/client/admin/failed-items.ts';
-import { topicByName } from '../../src/metadata/image.ts';
-import { decodeJobs } from '../../src/queue/job-chunks.ts';
+import { topicByName } from '../../src/core/metadata/image.ts';
+import { inCluster, readProgress } from '../../src/features/backup/restore/progress.ts';
+import { decodeJobs } from '../../src/features/queues/rules/job-chunks.ts';
 import type { SimulatedRandom } from '../simulation/env/simulated-random.ts';
-import { type BackupWorld, backupWorld } from '../unit/backup/backup-world.ts';
-import { drain, moment } from '../unit/backup/restore/readers.ts';
+import { type BackupWorld, backupWorld } from '../unit/features/backup/backup-world.ts';
+import { drain, moment } from '../unit/features/backup/restore/readers.ts';
 
 const RESTORES = 6;
 const BACKOFF_MS = 4_000;

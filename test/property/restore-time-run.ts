@@ -1,7 +1,7 @@
 import { outcomesOf } from '../../src/client/admin/failed-items.ts';
 import type { SimulatedRandom } from '../simulation/env/simulated-random.ts';
-import { type BackupWorld, backupWorld, strings } from '../unit/backup/backup-world.ts';
-import { moment } from '../unit/backup/restore/readers.ts';
+import { type BackupWorld, backupWorld, strings } from '../unit/features/backup/backup-world.ts';
+import { moment } from '../unit/features/backup/restore/readers.ts';
 
 const STEPS = 40;
 

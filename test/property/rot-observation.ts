@@ -1,8 +1,8 @@
 import { expect } from 'vitest';
-import type { Env } from '../../src/env/ports.ts';
-import { type Damage, SegmentInspection } from '../../src/log/format/segment-inspection.ts';
-import type { Log } from '../../src/log/log.ts';
-import { offset } from '../../src/model/ids.ts';
+import type { Env } from '../../src/base/env/ports.ts';
+import { offset } from '../../src/base/model/ids.ts';
+import { type Damage, SegmentInspection } from '../../src/core/log/format/segment-inspection.ts';
+import type { Log } from '../../src/core/log/log.ts';
 import { batchesOf, type Directory, Node, type Truth } from './rotten-directory.ts';
 
 /** What became of a directory in which something was damaged. */

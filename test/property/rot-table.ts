@@ -1,9 +1,9 @@
-import { decodeCheckpoints } from '../../src/log/format/checkpoints.ts';
+import { decodeCheckpoints } from '../../src/core/log/format/checkpoints.ts';
 import {
   chainOfHeader,
   decodeFrame,
   JOURNAL_HEADER_BYTES,
-} from '../../src/log/format/journal-format.ts';
+} from '../../src/core/log/format/journal-format.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import type { Reaction } from './rot-observation.ts';
 import type { Directory, Image } from './rotten-directory.ts';

@@ -1,25 +1,25 @@
-import { parseSettings } from '../../src/config/parse-settings.ts';
-import { Controller } from '../../src/controller/controller.ts';
-import { controllerSettings } from '../../src/controller/controller-config.ts';
-import type { Env, KeyValueStore } from '../../src/env/ports.ts';
-import type { Log } from '../../src/log/log.ts';
-import type { LogDirectory } from '../../src/log/log-directory.ts';
+import { parseSettings } from '../../src/base/config/parse-settings.ts';
+import type { Env, KeyValueStore } from '../../src/base/env/ports.ts';
+import { nodeId, type Offset, offset, producerId } from '../../src/base/model/ids.ts';
+import { type LogFields, type Logger, silentLogger } from '../../src/base/telemetry/logger.ts';
+import { PrometheusMetrics } from '../../src/base/telemetry/prometheus-metrics.ts';
+import { Controller } from '../../src/core/controller/controller.ts';
+import { controllerSettings } from '../../src/core/controller/controller-config.ts';
+import type { Log } from '../../src/core/log/log.ts';
+import type { LogDirectory } from '../../src/core/log/log-directory.ts';
 import {
   type TopicLogConfig,
   topicLogConfig,
   topicLogDefaultSettings,
   topicLogSettings,
-} from '../../src/log/topic-config.ts';
-import { nodeId, type Offset, offset, producerId } from '../../src/model/ids.ts';
-import { BatchView } from '../../src/records/batch-view.ts';
+} from '../../src/core/log/topic-config.ts';
+import { BatchView } from '../../src/core/records/batch-view.ts';
 import { DataDirectory } from '../../src/server/storage/data-directory.ts';
 import { checkMetadataAge } from '../../src/server/storage/metadata-age.ts';
 import { controllerFeatures } from '../../src/server/wiring/controller-features.ts';
-import { type LogFields, type Logger, silentLogger } from '../../src/telemetry/logger.ts';
-import { PrometheusMetrics } from '../../src/telemetry/prometheus-metrics.ts';
 import { type AskedController, asked } from '../support/asked-controller.ts';
 import { registrationOf } from '../support/broker-registration.ts';
-import { makeBatch } from '../unit/log/log-world.ts';
+import { makeBatch } from '../unit/core/log/log-world.ts';
 
 /** A data directory as bytes: files by their path in it; a store in memory gives a file a value. */
 export type Image = ReadonlyMap<string, Uint8Array>;

@@ -1,10 +1,15 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { ShardLister } from '../../src/broker/schedules/shard-lister.ts';
-import { ByteWriter } from '../../src/codec/writer.ts';
-import { LogRanges } from '../../src/schedule/log-ranges.ts';
-import { bytesOf, targetOf, tickText, writeEntry } from '../../src/schedule/stored-records.ts';
-import { Window } from '../../src/schedule/window.ts';
+import { ByteWriter } from '../../src/base/codec/writer.ts';
+import { ShardLister } from '../../src/features/schedules/broker/shard-lister.ts';
+import { LogRanges } from '../../src/features/schedules/rules/log-ranges.ts';
+import {
+  bytesOf,
+  targetOf,
+  tickText,
+  writeEntry,
+} from '../../src/features/schedules/rules/stored-records.ts';
+import { Window } from '../../src/features/schedules/rules/window.ts';
 import { effort } from '../support/effort.ts';
 
 const TOPICS = [1, 2].map((byte) => Buffer.alloc(16, byte).toString('base64url'));

@@ -1,11 +1,11 @@
 import { expect } from 'vitest';
-import { continueSeries } from '../../src/backup/create.ts';
 import { outcomesOf } from '../../src/client/admin/failed-items.ts';
-import { deletedTopics } from '../../src/metadata/image.ts';
+import { deletedTopics } from '../../src/core/metadata/image.ts';
+import { continueSeries } from '../../src/features/backup/create.ts';
 import type { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { anotherClient } from '../support/client-world.ts';
-import { strings, TINY_PAGES } from '../unit/backup/backup-world.ts';
-import { drain } from '../unit/backup/restore/readers.ts';
+import { strings, TINY_PAGES } from '../unit/features/backup/backup-world.ts';
+import { drain } from '../unit/features/backup/restore/readers.ts';
 import {
   beforeCalls,
   COMPACTED,
@@ -14,7 +14,7 @@ import {
   type TwoSites,
   topicsOf,
   twoSites,
-} from '../unit/backup/standby/two-sites.ts';
+} from '../unit/features/backup/standby/two-sites.ts';
 
 const ROUNDS = 7;
 /** These are created, deleted and renamed. */

@@ -2,13 +2,13 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { outcomesOf } from '../../src/client/admin/failed-items.ts';
 import { VarveError } from '../../src/client/errors.ts';
-import { deletionImpacts } from '../../src/operations/assess-impact.ts';
+import { deletionImpacts } from '../../src/tools/operations/assess-impact.ts';
 import { anotherClient } from '../support/client-world.ts';
 import { storeActions } from '../support/copy-world.ts';
 import { effort } from '../support/effort.ts';
 import { type LogLine, recordingLogger } from '../support/recording-logger.ts';
-import { backupWorld, MemoryStore } from '../unit/backup/backup-world.ts';
-import { startFollower } from '../unit/backup/standby/two-sites.ts';
+import { backupWorld, MemoryStore } from '../unit/features/backup/backup-world.ts';
+import { startFollower } from '../unit/features/backup/standby/two-sites.ts';
 
 const STORES = ['a', 'b', 'c', 'd'];
 const STEPS = `append append append copy copy copyOpen declare declare move move serve serve serve

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { continues, endOf } from '../../src/replication/divergence.ts';
-import { findSuccessor } from '../../src/replication/successor.ts';
+import { continues, endOf } from '../../src/core/replication/divergence.ts';
+import { findSuccessor } from '../../src/core/replication/successor.ts';
 import { effort } from '../support/effort.ts';
 import { epochLog } from '../support/epoch-log.ts';
 import { explore, outcomeOf } from './election-model.ts';

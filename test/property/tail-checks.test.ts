@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { TailChecks } from '../../src/replication/tail-checks.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
+import { silentLogger } from '../../src/base/telemetry/logger.ts';
+import { TailChecks } from '../../src/core/replication/tail-checks.ts';
 import { Scheduler } from '../simulation/env/scheduler.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { epochLog } from '../support/epoch-log.ts';

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { ruleOf } from '../../src/schedule/stored-records.ts';
-import { firstTick, nextTick } from '../../src/schedule/ticks.ts';
+import { ruleOf } from '../../src/features/schedules/rules/stored-records.ts';
+import { firstTick, nextTick } from '../../src/features/schedules/rules/ticks.ts';
 
 const [HOUR_MS, DAY_MS] = [3_600_000, 86_400_000];
 const START_MS = Date.parse('2027-01-01T00:00Z');

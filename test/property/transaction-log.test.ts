@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
-import type { Log } from '../../src/log/log.ts';
-import { offset, producerId } from '../../src/model/ids.ts';
-import { BatchBuilder } from '../../src/records/batch-builder.ts';
-import { buildTransactionMarker, readControlRecord } from '../../src/records/control-batch.ts';
-import { splitBatches } from '../../src/records/validate-batch.ts';
+import { offset, producerId } from '../../src/base/model/ids.ts';
+import type { Log } from '../../src/core/log/log.ts';
+import { BatchBuilder } from '../../src/core/records/batch-builder.ts';
+import { buildTransactionMarker, readControlRecord } from '../../src/core/records/control-batch.ts';
+import { splitBatches } from '../../src/core/records/validate-batch.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
-import { epoch0, LogWorld, recordsIn } from '../unit/log/log-world.ts';
+import { epoch0, LogWorld, recordsIn } from '../unit/core/log/log-world.ts';
 
 /**
  * A log with interleaved transactions, beside a list of what was appended. Each batch has one

@@ -29,9 +29,12 @@ export function testsOfChanges(changed: readonly string[], tests: readonly strin
   );
 }
 
+const GROUPS = ['base', 'core', 'features', 'api', 'tools'];
+
 function testFoldersOf(path: string): string[] {
   if (path.endsWith('.md') || path.endsWith('.test.ts')) return [];
-  const [top, module] = path.split('/');
+  const [top, first, second] = path.split('/');
+  const module = GROUPS.includes(first!) && !second!.includes('.') ? `${first}/${second}` : first;
   if (top === 'src') return [`test/unit/${module}/`];
   if (top === 'bench') return ['test/unit/bench/'];
   return top === 'test' ? [`${posix.dirname(path)}/`, `test/unit/${module}/`] : [];

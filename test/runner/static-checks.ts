@@ -21,7 +21,7 @@ export function runStaticChecks(changed?: readonly string[]): boolean {
         ];
   const checks = {
     types: [TSC, '-p', '.', '--noEmit', ...INCREMENTAL],
-    'types of the console': [TSC, '-p', 'src/console/page'],
+    'types of the console': [TSC, '-p', 'src/tools/console/page'],
     style: [...BIOME, ...linted],
     protobuf: ['node_modules/@bufbuild/buf/bin/buf', 'lint', 'proto'],
   };

@@ -1,19 +1,19 @@
-import { CorruptError } from '../../src/codec/reader.ts';
-import { FileTree } from '../../src/env/file-tree.ts';
-import { MemoryFiles } from '../../src/env/memory-files.ts';
-import type { Clock, FileSystem } from '../../src/env/ports.ts';
-import { decodeCheckpoints, type LogCheckpoint } from '../../src/log/format/checkpoints.ts';
+import { CorruptError } from '../../src/base/codec/reader.ts';
+import { FileTree } from '../../src/base/env/file-tree.ts';
+import { MemoryFiles } from '../../src/base/env/memory-files.ts';
+import type { Clock, FileSystem } from '../../src/base/env/ports.ts';
+import { type Offset, partitionName } from '../../src/base/model/ids.ts';
+import { decodeCheckpoints, type LogCheckpoint } from '../../src/core/log/format/checkpoints.ts';
 import {
   CHECKPOINT_FILE,
   EPOCHS_FILE,
   offsetFile,
   parseFolder,
   parseOffsetFile,
-} from '../../src/log/format/file-names.ts';
-import { type Finding, readBatches, verifyFolder } from '../../src/log/recovery/inspect.ts';
-import { recoverSwaps } from '../../src/log/segment/segment-swap.ts';
-import { type Offset, partitionName } from '../../src/model/ids.ts';
-import { HardStateFile } from '../../src/quorum/storage/hard-state-file.ts';
+} from '../../src/core/log/format/file-names.ts';
+import { type Finding, readBatches, verifyFolder } from '../../src/core/log/recovery/inspect.ts';
+import { recoverSwaps } from '../../src/core/log/segment/segment-swap.ts';
+import { HardStateFile } from '../../src/core/quorum/storage/hard-state-file.ts';
 
 /**
  * A batch that begins later has an entry in the offset index, or one before it has: the largest

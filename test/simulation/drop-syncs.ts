@@ -141,7 +141,7 @@ async function dropSite(
 const handsOn = /^(sync|syncDirectory): \(.*\.\1\(/;
 
 /** The twins of the ports, and the store of backups, whose own test checks its syncs. */
-const notSimulated = /^src\/(env\/(node|memory|ports)|telemetry|object-store\/folder-store)/;
+const notSimulated = /^src\/base\/(env\/(node|memory|ports)|telemetry|object-store\/folder-store)/;
 
 /** Lines of the program that sync and that no seed has come to. */
 function unreached(sites: readonly string[]): string[] {

@@ -1,12 +1,12 @@
-import { adminMethods } from '../../src/rpc/api/services.ts';
-import { closingWith } from '../../src/rpc/stream-owner.ts';
+import { adminMethods } from '../../src/base/rpc/api/services.ts';
+import { closingWith } from '../../src/base/rpc/stream-owner.ts';
 import {
   type Channel,
   type ConnectOptions,
   RpcCode,
   RpcError,
   type RpcStatus,
-} from '../../src/rpc/transport.ts';
+} from '../../src/base/rpc/transport.ts';
 import { hostOf, type ServerCluster } from '../support/server-cluster.ts';
 import type { Incarnation } from './env/incarnation.ts';
 

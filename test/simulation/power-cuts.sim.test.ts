@@ -30,10 +30,10 @@ const unharmedRun = () => (unharmed ??= runSeed({ seed: 2, lives: LIVES }));
 test.each([
   [
     'the segment',
-    /^src\/log\/write\/log-disk\.ts:\d+ < src\/log\/write\/log-disk\.ts:\d+ \(\*\.log\)$/,
+    /^src\/core\/log\/write\/log-disk\.ts:\d+ < src\/core\/log\/write\/log-disk\.ts:\d+ \(\*\.log\)$/,
   ],
-  ['the name of a segment', /^src\/log\/write\/log-disk\.ts:\d+ \(folder of a partition\)$/],
-  ['the metadata', /^src\/quorum\/storage\/metadata-store\.ts:\d+ \(metadata store\)$/],
+  ['the name of a segment', /^src\/core\/log\/write\/log-disk\.ts:\d+ \(folder of a partition\)$/],
+  ['the metadata', /^src\/core\/quorum\/storage\/metadata-store\.ts:\d+ \(metadata store\)$/],
   ['the marks', /\(durable-marks\.tmp\)$/],
 ])('without the fsync of %s it goes red', async (_, site) => {
   const { sites } = await unharmedRun();

@@ -2,7 +2,7 @@ import type { SyncKind } from './env/simulated-disk.ts';
 
 /** A call inside `src/`. */
 interface Frame {
-  /** As `src/log/write/log-disk.ts:81`. */
+  /** As `src/core/log/write/log-disk.ts:81`. */
   readonly place: string;
   /** Its last name; empty if it has none. */
   readonly method: string;
@@ -14,13 +14,13 @@ interface Frame {
  */
 const isShared = ({ place, method }: Frame): boolean =>
   method === '#sync' ||
-  /^src\/(?:env\/replace-file|log\/segment\/index-files|log\/derived\/snapshot-files)\./.test(
+  /^src\/(?:base\/env\/replace-file|core\/log\/segment\/index-files|core\/log\/derived\/snapshot-files)\./.test(
     place,
   );
 
 /** Files whose functions hand each call on as it is; no part of a site. */
 const handsOn = ({ place }: Frame): boolean =>
-  /^src\/(?:log\/disk\/(?:retrying-files|bad-sectors)|cli\/counted-files|telemetry\/timed-file)\./.test(
+  /^src\/(?:core\/log\/disk\/(?:retrying-files|bad-sectors)|cli\/counted-files|base\/telemetry\/timed-file)\./.test(
     place,
   );
 

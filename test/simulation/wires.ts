@@ -1,4 +1,4 @@
-import type { Timers } from '../../src/env/ports.ts';
+import type { Timers } from '../../src/base/env/ports.ts';
 import {
   type CallOptions,
   type Channel,
@@ -11,7 +11,7 @@ import {
   type ServerHandlers,
   type StreamEvents,
   type Transport,
-} from '../../src/rpc/transport.ts';
+} from '../../src/base/rpc/transport.ts';
 import type { Incarnation } from './env/incarnation.ts';
 import type { NetworkEnd, SimulatedNetwork } from './simulated-network.ts';
 

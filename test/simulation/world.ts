@@ -1,7 +1,7 @@
-import { adminMethods } from '../../src/rpc/api/services.ts';
+import { adminMethods } from '../../src/base/rpc/api/services.ts';
+import type { LogFields, Logger } from '../../src/base/telemetry/logger.ts';
+import { noMetrics } from '../../src/base/telemetry/no-metrics.ts';
 import { Server } from '../../src/server/server.ts';
-import type { LogFields, Logger } from '../../src/telemetry/logger.ts';
-import { noMetrics } from '../../src/telemetry/no-metrics.ts';
 import { realLogger } from '../support/real-logger.ts';
 import type { Scene } from './actors/scene.ts';
 import { BROKER_ADDRESS, drawBrokerSettings } from './broker-settings.ts';

@@ -1,13 +1,13 @@
-import { Compression } from '../../src/codec/compression.ts';
-import { nodeEnv } from '../../src/env/node-env.ts';
-import { Errors } from '../../src/model/errors.ts';
-import { BatchBuilder } from '../../src/records/batch-builder.ts';
-import { produceMethod } from '../../src/rpc/api/log-service.ts';
-import { Credit } from '../../src/rpc/credit.ts';
-import { Acks, type ProduceResponse } from '../../src/rpc/generated/varve/v1/log.codec.ts';
-import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
-import { openStream, type TypedStream } from '../../src/rpc/method.ts';
-import type { Channel } from '../../src/rpc/transport.ts';
+import { Compression } from '../../src/base/codec/compression.ts';
+import { nodeEnv } from '../../src/base/env/node-env.ts';
+import { Errors } from '../../src/base/model/errors.ts';
+import { produceMethod } from '../../src/base/rpc/api/log-service.ts';
+import { Credit } from '../../src/base/rpc/credit.ts';
+import { Acks, type ProduceResponse } from '../../src/base/rpc/generated/varve/v1/log.codec.ts';
+import { GrpcTransport } from '../../src/base/rpc/grpc/grpc-transport.ts';
+import { openStream, type TypedStream } from '../../src/base/rpc/method.ts';
+import type { Channel } from '../../src/base/rpc/transport.ts';
+import { BatchBuilder } from '../../src/core/records/batch-builder.ts';
 
 export const RECORDS_PER_BATCH = 16;
 const RECORD_BYTES = 1024;

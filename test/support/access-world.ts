@@ -1,7 +1,7 @@
-import { saltPassword } from '../../src/codec/scram.ts';
-import type { Origin } from '../../src/login/login.ts';
-import { aclsOf, type Grant } from '../../src/model/grants.ts';
-import { BrokerWorld } from '../unit/broker/broker-world.ts';
+import { saltPassword } from '../../src/base/codec/scram.ts';
+import { aclsOf, type Grant } from '../../src/base/model/grants.ts';
+import type { Origin } from '../../src/core/login/login.ts';
+import { BrokerWorld } from '../unit/core/broker/broker-world.ts';
 
 export const HERE: Origin = { host: '127.0.0.1', listener: 'kafka', isEncrypted: false };
 

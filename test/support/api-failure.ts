@@ -1,4 +1,4 @@
-import { ApiError } from '../../src/model/errors.ts';
+import { ApiError } from '../../src/base/model/errors.ts';
 
 /** `NAME: sentence` of the `ApiError` that a promise rejects with; `done` if it does not. */
 export const failure = (promise: Promise<unknown>): Promise<string> =>

@@ -1,6 +1,6 @@
-import type { ControllerApi } from '../../src/controller/api/controller-api.ts';
-import type { Controller } from '../../src/controller/controller.ts';
-import type { QuorumAdmin } from '../../src/controller/quorum-admin.ts';
+import type { ControllerApi } from '../../src/core/controller/api/controller-api.ts';
+import type { Controller } from '../../src/core/controller/controller.ts';
+import type { QuorumAdmin } from '../../src/core/controller/quorum-admin.ts';
 import { localController } from '../../src/server/wiring/forwarding-controller.ts';
 
 /** For a controller alone, of which no member leaves. */

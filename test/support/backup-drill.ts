@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Archive } from '../../src/backup/archive.ts';
+import type { Store } from '../../src/base/object-store/store.ts';
 import type { Client } from '../../src/client/main.ts';
-import type { Store } from '../../src/object-store/store.ts';
+import { Archive } from '../../src/features/backup/archive.ts';
 import { startCluster } from '../../src/testing/main.ts';
 import { until } from './cluster-processes.ts';
 import { type Finished, finished, varveWith } from './processes.ts';

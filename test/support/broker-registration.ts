@@ -1,7 +1,7 @@
-import type { BrokerRegistration } from '../../src/controller/brokers/register-broker.ts';
-import type { RegisterBrokerRecord } from '../../src/metadata/metadata-records.ts';
-import { supportedFeatures } from '../../src/model/features.ts';
-import { brokerEpoch, nodeId } from '../../src/model/ids.ts';
+import { supportedFeatures } from '../../src/base/model/features.ts';
+import { brokerEpoch, nodeId } from '../../src/base/model/ids.ts';
+import type { BrokerRegistration } from '../../src/core/controller/brokers/register-broker.ts';
+import type { RegisterBrokerRecord } from '../../src/core/metadata/metadata-records.ts';
 
 /** Knows of every broker epoch that there can be. */
 const NEWEST = brokerEpoch(Number.MAX_SAFE_INTEGER);

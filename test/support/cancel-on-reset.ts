@@ -4,8 +4,8 @@
  */
 import { once } from 'node:events';
 import { constants, createServer } from 'node:http2';
-import { nodeEnv } from '../../src/env/node-env.ts';
-import { GrpcChannel } from '../../src/rpc/grpc/grpc-channel.ts';
+import { nodeEnv } from '../../src/base/env/node-env.ts';
+import { GrpcChannel } from '../../src/base/rpc/grpc/grpc-channel.ts';
 
 const STREAMS = 3;
 const ignore = () => {};

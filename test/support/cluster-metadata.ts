@@ -1,19 +1,19 @@
-import { fenceBrokers } from '../../src/controller/brokers/fence-brokers.ts';
-import { type BrokerHeartbeat, heartbeat } from '../../src/controller/brokers/heartbeat.ts';
+import { leaderEpoch, NO_BROKER_EPOCH, nodeId, topicId } from '../../src/base/model/ids.ts';
+import { fenceBrokers } from '../../src/core/controller/brokers/fence-brokers.ts';
+import { type BrokerHeartbeat, heartbeat } from '../../src/core/controller/brokers/heartbeat.ts';
 import {
   type BrokerRegistration,
   registerBroker,
-} from '../../src/controller/brokers/register-broker.ts';
-import type { WriteResult } from '../../src/coordinator/coordinator-runtime.ts';
-import { bootstrapRecords } from '../../src/metadata/bootstrap-records.ts';
+} from '../../src/core/controller/brokers/register-broker.ts';
+import type { WriteResult } from '../../src/core/coordinator/coordinator-runtime.ts';
+import { bootstrapRecords } from '../../src/core/metadata/bootstrap-records.ts';
 import {
   type BrokerImage,
   emptyImage,
   type MetadataImage,
   replay,
-} from '../../src/metadata/image.ts';
-import type { MetadataRecord } from '../../src/metadata/metadata-records.ts';
-import { leaderEpoch, NO_BROKER_EPOCH, nodeId, topicId } from '../../src/model/ids.ts';
+} from '../../src/core/metadata/image.ts';
+import type { MetadataRecord } from '../../src/core/metadata/metadata-records.ts';
 import { registrationOf } from './broker-registration.ts';
 
 /**

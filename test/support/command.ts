@@ -1,5 +1,5 @@
+import { nodeEnv } from '../../src/base/env/node-env.ts';
 import { connect } from '../../src/client/main.ts';
-import { nodeEnv } from '../../src/env/node-env.ts';
 import { varve } from '../unit/cli/run-varve.ts';
 import { isFull } from './effort.ts';
 import { type Finished, run } from './processes.ts';

@@ -1,4 +1,4 @@
-import { planCopy, StoreCopy } from '../../src/operations/stores/copy-store.ts';
+import { planCopy, StoreCopy } from '../../src/tools/operations/stores/copy-store.ts';
 import type { ClientWorld } from './client-world.ts';
 import { queueWorld } from './queue-world.ts';
 

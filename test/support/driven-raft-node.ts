@@ -1,10 +1,10 @@
-import { leaderEpoch } from '../../src/model/ids.ts';
-import type { Member } from '../../src/raft/configuration.ts';
-import type { Outcome, Persist, RaftEffect } from '../../src/raft/effects.ts';
-import type { Entry, StoredState } from '../../src/raft/entry.ts';
-import type { RaftMessage } from '../../src/raft/messages.ts';
-import { DEFAULT_RAFT_CONFIG, type RaftConfig } from '../../src/raft/raft-config.ts';
-import { RaftNode } from '../../src/raft/raft-node.ts';
+import { leaderEpoch } from '../../src/base/model/ids.ts';
+import type { Member } from '../../src/core/raft/configuration.ts';
+import type { Outcome, Persist, RaftEffect } from '../../src/core/raft/effects.ts';
+import type { Entry, StoredState } from '../../src/core/raft/entry.ts';
+import type { RaftMessage } from '../../src/core/raft/messages.ts';
+import { DEFAULT_RAFT_CONFIG, type RaftConfig } from '../../src/core/raft/raft-config.ts';
+import { RaftNode } from '../../src/core/raft/raft-node.ts';
 import { memberOf } from '../simulation/raft/raft-cluster.ts';
 
 export const e = leaderEpoch;

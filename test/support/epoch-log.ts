@@ -1,6 +1,6 @@
-import { LeaderEpochs } from '../../src/log/format/leader-epochs.ts';
-import { leaderEpoch, offset } from '../../src/model/ids.ts';
-import type { EpochLog } from '../../src/replication/divergence.ts';
+import { leaderEpoch, offset } from '../../src/base/model/ids.ts';
+import { LeaderEpochs } from '../../src/core/log/format/leader-epochs.ts';
+import type { EpochLog } from '../../src/core/replication/divergence.ts';
 
 /** A log with a record for each digit, which is its leader epoch. */
 export function epochLog(digits: string, start = 0): EpochLog {

@@ -1,15 +1,15 @@
-import type { Timers } from '../../src/env/ports.ts';
-import { Errors, type ProtocolError } from '../../src/model/errors.ts';
-import { keyMethods } from '../../src/rpc/api/key-service.ts';
-import { fetchMethod, produceMethod } from '../../src/rpc/api/log-service.ts';
-import { rpcStatusOf, rpcStatusOfError, toErrorMessage } from '../../src/rpc/error-message.ts';
-import type { AppendRequest } from '../../src/rpc/generated/varve/v1/key.ts';
+import type { Timers } from '../../src/base/env/ports.ts';
+import { Errors, type ProtocolError } from '../../src/base/model/errors.ts';
+import { keyMethods } from '../../src/base/rpc/api/key-service.ts';
+import { fetchMethod, produceMethod } from '../../src/base/rpc/api/log-service.ts';
+import { rpcStatusOf, rpcStatusOfError, toErrorMessage } from '../../src/base/rpc/error-message.ts';
+import type { AppendRequest } from '../../src/base/rpc/generated/varve/v1/key.ts';
 import type {
   FetchedPartition,
   FetchRequest,
   ProduceRequest,
   ProduceResponse,
-} from '../../src/rpc/generated/varve/v1/log.codec.ts';
+} from '../../src/base/rpc/generated/varve/v1/log.codec.ts';
 import {
   type Channel,
   type ConnectOptions,
@@ -17,7 +17,7 @@ import {
   RpcError,
   type StreamEvents,
   type Transport,
-} from '../../src/rpc/transport.ts';
+} from '../../src/base/rpc/transport.ts';
 
 /** What happens to a request to produce. */
 export type ProduceAction =

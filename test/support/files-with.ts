@@ -1,4 +1,4 @@
-import type { FileSystem } from '../../src/env/ports.ts';
+import type { FileSystem } from '../../src/base/env/ports.ts';
 
 /** The paths of the files below a folder that contain a text. */
 export async function filesWith(

@@ -1,5 +1,5 @@
-import { NodeTimers } from '../../src/env/node-timers.ts';
-import type { Timer, Timers } from '../../src/env/ports.ts';
+import { NodeTimers } from '../../src/base/env/node-timers.ts';
+import type { Timer, Timers } from '../../src/base/env/ports.ts';
 
 /**
  * Real timers, but that delays of `ms` are over when the test says so: no stall of the machine ends

@@ -1,15 +1,15 @@
 import type * as protobuf from 'protobufjs';
-import { crc32c } from '../../src/codec/crc32c.ts';
-import { introduceMethod } from '../../src/quorum/bootstrap/introduce-codec.ts';
-import { exchangeMethod } from '../../src/quorum/peers/peer-frames.ts';
-import { replicateMethod } from '../../src/replication/replicate-codec.ts';
-import { keyMethods } from '../../src/rpc/api/key-service.ts';
-import { fetchMethod, produceMethod } from '../../src/rpc/api/log-service.ts';
-import { workMethod } from '../../src/rpc/api/queue-service.ts';
-import { recordMethods } from '../../src/rpc/api/record-service.ts';
-import { scheduleMethod } from '../../src/rpc/api/schedule-service.ts';
-import type { MessageCodec } from '../../src/rpc/method.ts';
-import { decodeFrame, encodeFrame } from '../../src/rpc/multiplex/frames.ts';
+import { crc32c } from '../../src/base/codec/crc32c.ts';
+import { keyMethods } from '../../src/base/rpc/api/key-service.ts';
+import { fetchMethod, produceMethod } from '../../src/base/rpc/api/log-service.ts';
+import { workMethod } from '../../src/base/rpc/api/queue-service.ts';
+import { recordMethods } from '../../src/base/rpc/api/record-service.ts';
+import { scheduleMethod } from '../../src/base/rpc/api/schedule-service.ts';
+import type { MessageCodec } from '../../src/base/rpc/method.ts';
+import { decodeFrame, encodeFrame } from '../../src/base/rpc/multiplex/frames.ts';
+import { introduceMethod } from '../../src/core/quorum/bootstrap/introduce-codec.ts';
+import { exchangeMethod } from '../../src/core/quorum/peers/peer-frames.ts';
+import { replicateMethod } from '../../src/core/replication/replicate-codec.ts';
 import { loadProto } from './load-proto.ts';
 
 /** A message with a generated codec, and its definition for protobufjs. */

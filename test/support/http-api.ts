@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest, type RequestOptions } from 'node:https';
 import { text } from 'node:stream/consumers';
-import { parseRequest } from '../../src/http/json-requests.ts';
-import { type Format, jsonMethods } from '../../src/http/json-schema.ts';
+import { parseRequest } from '../../src/api/http/json-requests.ts';
+import { type Format, jsonMethods } from '../../src/api/http/json-schema.ts';
 
 export const SERVICE = '/varve.records.v1.RecordService';
 

@@ -1,8 +1,8 @@
 import { PassThrough } from 'node:stream';
 import { expect, onTestFinished } from 'vitest';
+import { nodeEnv } from '../../src/base/env/node-env.ts';
 import { Interrupted } from '../../src/cli/exit-code.ts';
 import { connect } from '../../src/client/main.ts';
-import { nodeEnv } from '../../src/env/node-env.ts';
 import { startBroker } from '../../src/testing/main.ts';
 import { Captured, varve } from '../unit/cli/run-varve.ts';
 import { KafkaProxy } from './kafka-proxy.ts';

@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import { BatchBuilder } from '../../src/records/batch-builder.ts';
+import { BatchBuilder } from '../../src/core/records/batch-builder.ts';
 import type { Message } from './kafka-messages.ts';
 import { apiNamed, requestFrame, responseOf } from './kafka-requests.ts';
 import { RawKafkaClient } from './raw-kafka.ts';

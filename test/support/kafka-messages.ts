@@ -1,16 +1,16 @@
 import * as fc from 'fast-check';
-import { ByteReader } from '../../src/codec/reader.ts';
-import type { Api } from '../../src/kafka/api.ts';
-import { servedApis } from '../../src/kafka/api-table.ts';
+import type { Api } from '../../src/api/kafka/api.ts';
+import { servedApis } from '../../src/api/kafka/api-table.ts';
 import {
   bytes as bytesField,
   type Field,
   type FieldShape,
   type Fields,
-} from '../../src/kafka/fields.ts';
-import { FrameWriter } from '../../src/kafka/frame-writer.ts';
-import { type MessageCodec, messageCodec } from '../../src/kafka/message-codec.ts';
-import { includes } from '../../src/kafka/versions.ts';
+} from '../../src/api/kafka/fields.ts';
+import { FrameWriter } from '../../src/api/kafka/frame-writer.ts';
+import { type MessageCodec, messageCodec } from '../../src/api/kafka/message-codec.ts';
+import { includes } from '../../src/api/kafka/versions.ts';
+import { ByteReader } from '../../src/base/codec/reader.ts';
 
 /** A message as the codec knows it. */
 export type Message = Readonly<Record<string, unknown>>;

@@ -1,12 +1,12 @@
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
-import { ByteReader } from '../../src/codec/reader.ts';
-import { servedApis } from '../../src/kafka/api-table.ts';
-import { FrameWriter } from '../../src/kafka/frame-writer.ts';
-import { messageCodec, skipTags } from '../../src/kafka/message-codec.ts';
-import { readClientId, readRequestHeader } from '../../src/kafka/request-header.ts';
-import { includes } from '../../src/kafka/versions.ts';
-import { framesOf } from '../../src/kafka-import/source/frames.ts';
+import { servedApis } from '../../src/api/kafka/api-table.ts';
+import { FrameWriter } from '../../src/api/kafka/frame-writer.ts';
+import { messageCodec, skipTags } from '../../src/api/kafka/message-codec.ts';
+import { readClientId, readRequestHeader } from '../../src/api/kafka/request-header.ts';
+import { includes } from '../../src/api/kafka/versions.ts';
+import { ByteReader } from '../../src/base/codec/reader.ts';
+import { framesOf } from '../../src/features/kafka-import/source/frames.ts';
 
 /** Stands before one broker, and lets a test change or hold back its responses. */
 export class KafkaProxy implements Disposable {

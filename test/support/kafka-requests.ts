@@ -1,7 +1,7 @@
-import { ByteReader } from '../../src/codec/reader.ts';
-import type { Api } from '../../src/kafka/api.ts';
-import { servedApis } from '../../src/kafka/api-table.ts';
-import { includes } from '../../src/kafka/versions.ts';
+import type { Api } from '../../src/api/kafka/api.ts';
+import { servedApis } from '../../src/api/kafka/api-table.ts';
+import { includes } from '../../src/api/kafka/versions.ts';
+import { ByteReader } from '../../src/base/codec/reader.ts';
 import { codecOf, encoded, type Message } from './kafka-messages.ts';
 
 /** A frame: its size before the bytes. */

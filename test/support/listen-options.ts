@@ -1,6 +1,6 @@
-import { nodeEnv } from '../../src/env/node-env.ts';
-import { RequestMemory } from '../../src/rpc/memory/request-memory.ts';
-import type { ListenOptions } from '../../src/rpc/transport.ts';
+import { nodeEnv } from '../../src/base/env/node-env.ts';
+import { RequestMemory } from '../../src/base/rpc/memory/request-memory.ts';
+import type { ListenOptions } from '../../src/base/rpc/transport.ts';
 
 /** Memory for requests, in real time unless timers are given. */
 export const memoryOf = (limitBytes: number, timers = nodeEnv().timers): RequestMemory =>

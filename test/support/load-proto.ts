@@ -1,5 +1,5 @@
 import protobuf from 'protobufjs';
-import { protoText } from '../../src/rpc/protobuf/proto-text.ts';
+import { protoText } from '../../src/base/rpc/protobuf/proto-text.ts';
 
 /** Parses a whole `.proto` file with its imports. */
 export function loadProto(file: string): protobuf.Root {

@@ -1,15 +1,15 @@
-import type { Env } from '../../src/env/ports.ts';
-import { bootstrapRecords } from '../../src/metadata/bootstrap-records.ts';
-import { encodeMetadataRecord } from '../../src/metadata/metadata-record-codec.ts';
-import { assert } from '../../src/model/assert.ts';
-import type { NodeId } from '../../src/model/ids.ts';
-import { MetadataQuorum, NO_PEERS } from '../../src/quorum/metadata-quorum.ts';
-import type { SnapshotSource } from '../../src/quorum/quorum-driver.ts';
-import { decodeRecords } from '../../src/quorum/quorum-entry.ts';
-import { cannotStore } from '../../src/quorum/quorum-errors.ts';
-import type { Member } from '../../src/raft/configuration.ts';
-import type { Entry } from '../../src/raft/entry.ts';
-import type { Logger } from '../../src/telemetry/logger.ts';
+import type { Env } from '../../src/base/env/ports.ts';
+import { assert } from '../../src/base/model/assert.ts';
+import type { NodeId } from '../../src/base/model/ids.ts';
+import type { Logger } from '../../src/base/telemetry/logger.ts';
+import { bootstrapRecords } from '../../src/core/metadata/bootstrap-records.ts';
+import { encodeMetadataRecord } from '../../src/core/metadata/metadata-record-codec.ts';
+import { MetadataQuorum, NO_PEERS } from '../../src/core/quorum/metadata-quorum.ts';
+import type { SnapshotSource } from '../../src/core/quorum/quorum-driver.ts';
+import { decodeRecords } from '../../src/core/quorum/quorum-entry.ts';
+import { cannotStore } from '../../src/core/quorum/quorum-errors.ts';
+import type { Member } from '../../src/core/raft/configuration.ts';
+import type { Entry } from '../../src/core/raft/entry.ts';
 
 export interface LoneQuorumOptions {
   readonly dataDirectory: string;

@@ -1,5 +1,5 @@
+import type { Timers } from '../../src/base/env/ports.ts';
 import type { DatabaseStore } from '../../src/client/api/projection.ts';
-import type { Timers } from '../../src/env/ports.ts';
 
 /** The changes of a transaction, which others see after its commit. */
 export interface MemoryTransaction<Row> {

@@ -1,6 +1,6 @@
-import type { BatchView } from '../../src/records/batch-view.ts';
-import { splitBatches } from '../../src/records/validate-batch.ts';
-import type { ProduceRequest } from '../../src/rpc/generated/varve/v1/log.codec.ts';
+import type { ProduceRequest } from '../../src/base/rpc/generated/varve/v1/log.codec.ts';
+import type { BatchView } from '../../src/core/records/batch-view.ts';
+import { splitBatches } from '../../src/core/records/validate-batch.ts';
 
 /** Values `from` to below `to` as texts, which tests send to see order and completeness. */
 export const numbers = (from: number, to: number): string[] =>

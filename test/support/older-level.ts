@@ -1,4 +1,4 @@
-import { NEWEST_LEVEL, supportedFeatures } from '../../src/model/features.ts';
+import { NEWEST_LEVEL, supportedFeatures } from '../../src/base/model/features.ts';
 import type { ClientWorld } from './client-world.ts';
 
 /** Forms a simulated cluster at an older metadata version. */

@@ -1,8 +1,8 @@
 import { deepStrictEqual, strictEqual } from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
+import { parseAddress } from '../../src/base/rpc/address.ts';
 import type { Client } from '../../src/client/main.ts';
-import { parseAddress } from '../../src/rpc/address.ts';
 import { type ClusterProcesses, until } from './cluster-processes.ts';
 import { valuesOf } from './every-feature.ts';
 import { freePort } from './ports.ts';

@@ -1,5 +1,5 @@
-import { Layout, Partition } from '../../src/placement/layout.ts';
-import { placeNew } from '../../src/placement/rule.ts';
+import { Layout, Partition } from '../../src/core/placement/layout.ts';
+import { placeNew } from '../../src/core/placement/rule.ts';
 
 /** Brokers that all run and take replicas. */
 export function layoutOf(sites) {

@@ -1,10 +1,10 @@
-import type { ProducerState } from '../../src/log/derived/producers/producer-entry.ts';
+import type { ProducerState } from '../../src/core/log/derived/producers/producer-entry.ts';
 import {
   kafkaEncoder,
   ownEncoder,
   type ProducerEncoder,
   type SavedAborts,
-} from '../../src/log/derived/producers/producer-snapshot.ts';
+} from '../../src/core/log/derived/producers/producer-snapshot.ts';
 
 /** The content of both snapshot files. */
 export function encodeProducers(

@@ -1,8 +1,8 @@
 // Loaded before: a server loads it itself, which takes time that no scheduler knows of.
-import '../../src/gateway/gateway.ts';
-import { type RecordMethods, recordMethods } from '../../src/rpc/api/record-service.ts';
-import { call } from '../../src/rpc/method.ts';
-import type { Channel } from '../../src/rpc/transport.ts';
+import '../../src/api/gateway/gateway.ts';
+import { type RecordMethods, recordMethods } from '../../src/base/rpc/api/record-service.ts';
+import { call } from '../../src/base/rpc/method.ts';
+import type { Channel } from '../../src/base/rpc/transport.ts';
 
 const NO_FIELDS = { headers: [], timestampMs: 0, delayMs: 0, atMs: 0, scheduleId: '' };
 

@@ -1,4 +1,4 @@
-import type { LogFields, Logger } from '../../src/telemetry/logger.ts';
+import type { LogFields, Logger } from '../../src/base/telemetry/logger.ts';
 import { realLogger } from './real-logger.ts';
 
 /** What was logged. */

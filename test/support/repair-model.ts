@@ -1,15 +1,15 @@
-import { changeVoters } from '../../src/controller/brokers/node-replacement.ts';
-import { ChangePlan, newPartitions } from '../../src/controller/change-plan.ts';
-import { avoidDegraded } from '../../src/controller/partitions/avoid-degraded.ts';
-import { changeEach } from '../../src/controller/partitions/partition-changes.ts';
-import { needsOf } from '../../src/controller/repair/needs.ts';
-import { Observer } from '../../src/controller/repair/observer.ts';
-import { Report } from '../../src/controller/repair/situation.ts';
-import { takeStep } from '../../src/controller/repair/take-step.ts';
-import { weaknessesOf } from '../../src/controller/repair/weaknesses.ts';
-import { placePartitions } from '../../src/controller/topics/replication-factor.ts';
-import { isActive, replayAll, topicByName } from '../../src/metadata/image.ts';
-import { isMoving, targetOf } from '../../src/metadata/partition-health.ts';
+import { changeVoters } from '../../src/core/controller/brokers/node-replacement.ts';
+import { ChangePlan, newPartitions } from '../../src/core/controller/change-plan.ts';
+import { avoidDegraded } from '../../src/core/controller/partitions/avoid-degraded.ts';
+import { changeEach } from '../../src/core/controller/partitions/partition-changes.ts';
+import { needsOf } from '../../src/core/controller/repair/needs.ts';
+import { Observer } from '../../src/core/controller/repair/observer.ts';
+import { Report } from '../../src/core/controller/repair/situation.ts';
+import { takeStep } from '../../src/core/controller/repair/take-step.ts';
+import { weaknessesOf } from '../../src/core/controller/repair/weaknesses.ts';
+import { placePartitions } from '../../src/core/controller/topics/replication-factor.ts';
+import { isActive, replayAll, topicByName } from '../../src/core/metadata/image.ts';
+import { isMoving, targetOf } from '../../src/core/metadata/partition-health.ts';
 import { ClusterMetadata } from './cluster-metadata.ts';
 
 export const MINUTE_MS = 60_000;

@@ -1,7 +1,7 @@
-import { Errors } from '../../src/model/errors.ts';
-import { rpcStatusOfError } from '../../src/rpc/error-message.ts';
-import { RpcError } from '../../src/rpc/transport.ts';
-import { PrometheusMetrics } from '../../src/telemetry/prometheus-metrics.ts';
+import { Errors } from '../../src/base/model/errors.ts';
+import { rpcStatusOfError } from '../../src/base/rpc/error-message.ts';
+import { RpcError } from '../../src/base/rpc/transport.ts';
+import { PrometheusMetrics } from '../../src/base/telemetry/prometheus-metrics.ts';
 import { type ClientWorld, type ClusterOptions, clientWorld } from './client-world.ts';
 import { tickOf } from './ticks.ts';
 

@@ -1,5 +1,5 @@
-import { exchangeMethod, type PeerFrame } from '../../src/quorum/peers/peer-frames.ts';
-import type { MessageStream, StreamEvents } from '../../src/rpc/transport.ts';
+import type { MessageStream, StreamEvents } from '../../src/base/rpc/transport.ts';
+import { exchangeMethod, type PeerFrame } from '../../src/core/quorum/peers/peer-frames.ts';
 
 /** A peer that does only what the test says; it keeps all that comes. */
 export class ScriptedPeer {

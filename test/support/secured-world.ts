@@ -1,8 +1,8 @@
 import { onTestFinished, vi } from 'vitest';
+import type { Grant } from '../../src/base/model/grants.ts';
 import type { Client, ClientOptions } from '../../src/client/api/client.ts';
-import { ExpiredToken, LoginError } from '../../src/login/login.ts';
-import { Tokens } from '../../src/login/tokens.ts';
-import type { Grant } from '../../src/model/grants.ts';
+import { ExpiredToken, LoginError } from '../../src/core/login/login.ts';
+import { Tokens } from '../../src/core/login/tokens.ts';
 import { anotherClient, brokerWorld, type ClusterOptions } from './client-world.ts';
 
 export const passwordOf = (username: string) => ({

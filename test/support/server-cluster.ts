@@ -1,13 +1,13 @@
-import type { FileSystem } from '../../src/env/ports.ts';
-import { nodeId } from '../../src/model/ids.ts';
-import { adminMethods } from '../../src/rpc/api/services.ts';
-import { call, type Method } from '../../src/rpc/method.ts';
-import { RpcError, type Transport } from '../../src/rpc/transport.ts';
+import type { FileSystem } from '../../src/base/env/ports.ts';
+import { nodeId } from '../../src/base/model/ids.ts';
+import { adminMethods } from '../../src/base/rpc/api/services.ts';
+import { call, type Method } from '../../src/base/rpc/method.ts';
+import { RpcError, type Transport } from '../../src/base/rpc/transport.ts';
 // Loaded before: a server loads it itself, which takes time that no scheduler knows of.
 import '../../src/server/peers/peer-server.ts';
+import type { Metrics } from '../../src/base/telemetry/metrics.ts';
+import { noMetrics } from '../../src/base/telemetry/no-metrics.ts';
 import { Server } from '../../src/server/server.ts';
-import type { Metrics } from '../../src/telemetry/metrics.ts';
-import { noMetrics } from '../../src/telemetry/no-metrics.ts';
 import type { DiskState } from '../simulation/env/disk-state.ts';
 import { Scheduler } from '../simulation/env/scheduler.ts';
 import type { SimulatedBucket } from '../simulation/env/simulated-bucket.ts';

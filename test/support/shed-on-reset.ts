@@ -4,8 +4,8 @@
  */
 import { once } from 'node:events';
 import { connect } from 'node:http2';
-import { nodeEnv } from '../../src/env/node-env.ts';
-import { openGrpcListener } from '../../src/rpc/grpc/grpc-listener.ts';
+import { nodeEnv } from '../../src/base/env/node-env.ts';
+import { openGrpcListener } from '../../src/base/rpc/grpc/grpc-listener.ts';
 import { memoryOf } from './listen-options.ts';
 
 const STREAMS = 3;

@@ -1,9 +1,9 @@
-import { leaderEpoch, nodeId } from '../../src/model/ids.ts';
-import { encodeSnapshot } from '../../src/quorum/peers/snapshot-chunks.ts';
-import type { LoadedMetadata } from '../../src/quorum/storage/metadata-store.ts';
-import type { RaftStorage, StorageBatch } from '../../src/quorum/storage/raft-storage.ts';
-import type { Configuration, Member } from '../../src/raft/configuration.ts';
-import type { Entry, HardState, SnapshotMeta } from '../../src/raft/entry.ts';
+import { leaderEpoch, nodeId } from '../../src/base/model/ids.ts';
+import { encodeSnapshot } from '../../src/core/quorum/peers/snapshot-chunks.ts';
+import type { LoadedMetadata } from '../../src/core/quorum/storage/metadata-store.ts';
+import type { RaftStorage, StorageBatch } from '../../src/core/quorum/storage/raft-storage.ts';
+import type { Configuration, Member } from '../../src/core/raft/configuration.ts';
+import type { Entry, HardState, SnapshotMeta } from '../../src/core/raft/entry.ts';
 
 export const voter = (id: number): Member => ({ id: nodeId(id), directoryId: `directory-${id}` });
 export const threeVoters: Configuration = {

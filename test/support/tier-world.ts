@@ -1,6 +1,6 @@
+import { noMetrics } from '../../src/base/telemetry/no-metrics.ts';
 import { openClient } from '../../src/client/client.ts';
 import { UNTIL_READABLE_END } from '../../src/client/consumer/consumer-options.ts';
-import { noMetrics } from '../../src/telemetry/no-metrics.ts';
 import { SimulatedBucket } from '../simulation/env/simulated-bucket.ts';
 import { type LogLine, recordingLogger } from './recording-logger.ts';
 import { hostOf, ServerCluster } from './server-cluster.ts';

@@ -5,7 +5,7 @@ import {
   type FileStat,
   type FileSystem,
   type OpenMode,
-} from '../../src/env/ports.ts';
+} from '../../src/base/env/ports.ts';
 
 /**
  * Makes a POSIX file system behave as Node's does on Windows with NTFS, by libuv's `src/win/fs.c`:

@@ -30,8 +30,8 @@ test.each([
   // biome-ignore lint/suspicious/noTemplateCurlyInString: the text of a source file
   'const text = `at ${Date.now()}`;',
 ])('%j is found in a module that may not', (text) => {
-  expect(checkBannedCalls([{ path: 'src/log/a.ts', text }])).toHaveLength(1);
-  expect(checkBannedCalls([{ path: 'src/env/a.ts', text }])).toEqual([]);
+  expect(checkBannedCalls([{ path: 'src/core/log/a.ts', text }])).toHaveLength(1);
+  expect(checkBannedCalls([{ path: 'src/base/env/a.ts', text }])).toEqual([]);
 });
 
 test.each([
@@ -42,18 +42,18 @@ test.each([
   'this.fetch(5); class A { #fetch() { this.#fetch(); } }',
   'worker.process.add(1);',
 ])('%j is fine anywhere', (text) => {
-  expect(checkBannedCalls([{ path: 'src/log/a.ts', text }])).toEqual([]);
+  expect(checkBannedCalls([{ path: 'src/core/log/a.ts', text }])).toEqual([]);
 });
 
 test('a finding names file, line and what to use', () => {
   const text = '// one\nconst two = 2;\nconst three = Date.now();\n';
-  expect(checkBannedCalls([{ path: 'src/log/a.ts', text }])).toEqual([
-    'src/log/a.ts:3 uses Date.now, use env.clock.wallMs',
+  expect(checkBannedCalls([{ path: 'src/core/log/a.ts', text }])).toEqual([
+    'src/core/log/a.ts:3 uses Date.now, use env.clock.wallMs',
   ]);
 });
 
 test('a pure module has nothing asynchronous', () => {
   const text = 'export async function f(): Promise<void> { await g(); }';
-  expect(checkBannedCalls([{ path: 'src/records/a.ts', text }])).toHaveLength(3);
-  expect(checkBannedCalls([{ path: 'src/log/a.ts', text }])).toEqual([]);
+  expect(checkBannedCalls([{ path: 'src/core/records/a.ts', text }])).toHaveLength(3);
+  expect(checkBannedCalls([{ path: 'src/core/log/a.ts', text }])).toEqual([]);
 });

@@ -10,7 +10,7 @@ interface Ban {
   readonly instead: string;
 }
 
-const EDGE_MODULES = ['env', 'server', 'cli', 'testing'];
+const EDGE_MODULES = ['base/env', 'server', 'cli', 'testing'];
 
 /** It looks at the global timers and `Date`, to tell whether a test has replaced them. */
 const FAKE_TIMERS = 'src/testing/fake-timers.ts';
@@ -42,7 +42,7 @@ export const bans: readonly Ban[] = [
 ];
 
 function ban(name: string, pattern: RegExp, instead: string): Ban {
-  return { name, pattern, modules: ['env'], instead };
+  return { name, pattern, modules: ['base/env'], instead };
 }
 
 /** Banned code outside the modules that may, and anything asynchronous in pure modules. */

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { WARNING_PHRASES } from '../../src/model/client-warnings.ts';
+import { WARNING_PHRASES } from '../../src/base/model/client-warnings.ts';
 import { codeOnly, filesUnder, root, withoutComments } from './source-files.ts';
 
 const sources = filesUnder('src', ['.ts']);
@@ -13,7 +13,11 @@ test('the manual has one row for each warning of the client, with its kind', () 
 
 test('each listed warning is still in the source', () => {
   const code = sources
-    .filter(({ path }) => /^src\/(client|rpc|broker|controller)\//.test(path))
+    .filter(({ path }) =>
+      /^src\/(client|base\/rpc|(core|features\/[^/]+)\/(broker|controller|use-cases)|server\/wiring)\//.test(
+        path,
+      ),
+    )
     .map(({ text }) => withoutComments(text).replaceAll('\\`', '`'))
     .join();
   expect(WARNING_PHRASES.filter((phrase) => !code.includes(phrase))).toEqual([]);

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { withTable } from '../../src/config/document-settings.ts';
-import { servedApis } from '../../src/kafka/api-table.ts';
-import type { VersionRange } from '../../src/kafka/versions.ts';
+import { servedApis } from '../../src/api/kafka/api-table.ts';
+import type { VersionRange } from '../../src/api/kafka/versions.ts';
+import { withTable } from '../../src/base/config/document-settings.ts';
 import { root } from './source-files.ts';
 
 const PAGE = 'src/manual/reference/kafka.md';

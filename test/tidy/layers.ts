@@ -14,70 +14,72 @@ const pureModuleIn = (layer: number): Module => ({ layer, isPure: true });
  * modules in one layer do not know each other.
  */
 export const layers: ReadonlyMap<string, Module> = new Map([
-  ['model', pureModuleIn(0)],
-  ['codec', moduleIn(1)],
-  ['env', moduleIn(1)],
-  ['config', moduleIn(1)],
-  ['raft', pureModuleIn(1)],
-  ['placement', pureModuleIn(1)],
-  ['records', pureModuleIn(2)],
-  ['telemetry', moduleIn(2)],
-  ['object-store', moduleIn(2)],
-  ['log', moduleIn(3)],
-  ['metadata', pureModuleIn(3)],
-  ['rpc', moduleIn(3)],
-  ['coordinator', moduleIn(3)],
-  ['quorum', moduleIn(4)],
-  ['replication', moduleIn(4)],
+  ['base/model', pureModuleIn(0)],
+  ['base/codec', moduleIn(1)],
+  ['base/env', moduleIn(1)],
+  ['base/config', moduleIn(1)],
+  ['core/raft', pureModuleIn(1)],
+  ['core/placement', pureModuleIn(1)],
+  ['core/records', pureModuleIn(2)],
+  ['base/telemetry', moduleIn(2)],
+  ['base/object-store', moduleIn(2)],
+  ['core/log', moduleIn(3)],
+  ['core/metadata', pureModuleIn(3)],
+  ['base/rpc', moduleIn(3)],
+  ['core/coordinator', moduleIn(3)],
+  ['core/quorum', moduleIn(4)],
+  ['core/replication', moduleIn(4)],
   ['client', moduleIn(4)],
-  ['access', pureModuleIn(4)],
-  ['login', moduleIn(4)],
-  ['controller', moduleIn(5)],
-  ['operations', moduleIn(5)],
-  ['group', pureModuleIn(5)],
-  ['queue', pureModuleIn(5)],
-  ['schedule', pureModuleIn(5)],
-  ['transaction', pureModuleIn(5)],
-  ['tier', moduleIn(5)],
-  ['broker', moduleIn(6)],
-  ['apply', moduleIn(6)],
-  ['backup', moduleIn(6)],
-  ['grpc', moduleIn(7)],
-  ['gateway', moduleIn(7)],
-  ['kafka', moduleIn(7)],
-  ['console', moduleIn(7)],
-  ['http', moduleIn(7)],
-  ['server', moduleIn(8)],
-  ['kafka-import', moduleIn(8)],
-  ['cli', moduleIn(9)],
-  ['testing', moduleIn(9)],
+  ['core/access', pureModuleIn(4)],
+  ['core/login', moduleIn(4)],
+  ['core/controller', moduleIn(5)],
+  ['tools/operations', moduleIn(5)],
+  ['core/group', pureModuleIn(5)],
+  ['features/queues/rules', pureModuleIn(5)],
+  ['features/schedules/rules', pureModuleIn(5)],
+  ['core/transaction', pureModuleIn(5)],
+  ['features/tiers', moduleIn(5)],
+  ['core/broker', moduleIn(6)],
+  ['features/backup', moduleIn(6)],
+  ['features', moduleIn(7)],
+  ['tools/console', moduleIn(7)],
+  ['tools/apply', moduleIn(8)],
+  ['api', moduleIn(8)],
+  ['api/grpc', moduleIn(9)],
+  ['api/gateway', moduleIn(9)],
+  ['api/kafka', moduleIn(9)],
+  ['api/http', moduleIn(9)],
+  ['server', moduleIn(10)],
+  ['features/kafka-import', moduleIn(10)],
+  ['cli', moduleIn(11)],
+  ['testing', moduleIn(11)],
 ]);
 
 /** Which module a package may be imported by; one that is in no list may not be imported. */
 export const packageModules: ReadonlyMap<string, string> = new Map([
-  ['@grpc/grpc-js', 'rpc'],
-  ['@grpc/proto-loader', 'rpc'],
-  ['@grpc/reflection', 'rpc'],
-  ['grpc-health-check', 'rpc'],
-  ['protobufjs', 'rpc'],
-  ['level', 'env'],
-  ['pino', 'telemetry'],
-  ['@prometheus-io/client', 'telemetry'],
+  ['@grpc/grpc-js', 'base/rpc'],
+  ['@grpc/proto-loader', 'base/rpc'],
+  ['@grpc/reflection', 'base/rpc'],
+  ['grpc-health-check', 'base/rpc'],
+  ['protobufjs', 'base/rpc'],
+  ['level', 'base/env'],
+  ['pino', 'base/telemetry'],
+  ['@prometheus-io/client', 'base/telemetry'],
   ['@opentelemetry/api', 'client'],
-  ['yaml', 'config'],
-  ['@node-rs/crc32', 'codec'],
-  ['@platformatic/wasm-utils', 'codec'],
-  ['preact', 'console'],
-  ['uplot', 'console'],
-  ['valibot', 'console'],
-  ['rolldown', 'console'],
+  ['yaml', 'base/config'],
+  ['@node-rs/crc32', 'base/codec'],
+  ['@platformatic/wasm-utils', 'base/codec'],
+  ['preact', 'tools/console'],
+  ['uplot', 'tools/console'],
+  ['valibot', 'tools/console'],
+  ['rolldown', 'tools/console'],
   ['commander', 'cli'],
-  ['age-encryption', 'object-store'],
-  ['jose', 'login'],
-  ['@aws-sdk/credential-provider-node', 'object-store'],
-  ['aws4fetch', 'object-store'],
-  ['openid-client', 'console'],
-  ['node-forge', 'kafka-import'],
+  ['age-encryption', 'base/object-store'],
+  ['jose', 'core/login'],
+  ['@aws-sdk/credential-provider-node', 'base/object-store'],
+  ['aws4fetch', 'base/object-store'],
+  ['openid-client', 'tools/console'],
+  ['node-forge', 'features/kafka-import'],
 ]);
 
 /** Packages that only compute, which any module may import. The build bundles them. */
@@ -95,17 +97,17 @@ const computingModules = [
 
 /** Modules of Node that modules outside `env/` may import beside the computing ones. */
 export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
-  ['codec', ['node:module']],
+  ['base/codec', ['node:module']],
   // For CommonJS packages, for telling an IP address from a name, and for the names in
   // certificates.
-  ['rpc', ['node:module', 'node:net', 'node:stream', 'node:tls']],
-  ['kafka', ['node:net', 'node:tls']],
-  ['kafka-import', ['node:net', 'node:tls']],
+  ['base/rpc', ['node:module', 'node:net', 'node:stream', 'node:tls']],
+  ['api/kafka', ['node:net', 'node:tls']],
+  ['features/kafka-import', ['node:net', 'node:tls']],
   // A clone bundles the page from its sources.
-  ['console', ['node:fs/promises', 'node:module']],
-  ['telemetry', ['node:module']],
+  ['tools/console', ['node:fs/promises', 'node:module']],
+  ['base/telemetry', ['node:module']],
   // For the modes of files, and for the library that signs requests.
-  ['object-store', ['node:fs/promises', 'node:module', 'node:querystring']],
+  ['base/object-store', ['node:fs/promises', 'node:module', 'node:querystring']],
   [
     'server',
     [
@@ -153,6 +155,18 @@ export function checkLayers(files: readonly SourceFile[]): string[] {
   });
 }
 
+/** Imports that lead from `base/` to anything else, or from `core/` to anything but `base/`. */
+export function checkCore(files: readonly SourceFile[]): string[] {
+  return files.flatMap((file) => {
+    const [, top] = /^src\/(base|core)\//.exec(file.path) ?? [];
+    if (top === undefined) return [];
+    return importsOf(file)
+      .filter(({ isRelative }) => isRelative)
+      .filter(({ target }) => !target.startsWith('src/base/') && !target.startsWith(`src/${top}/`))
+      .map(({ target }) => `${file.path} imports ${target}`);
+  });
+}
+
 /** Packages and modules of Node imported by modules that may not. */
 export function checkPackages(files: readonly SourceFile[]): string[] {
   const code = files.filter(({ path }) => !path.endsWith('.d.ts'));
@@ -168,7 +182,7 @@ function isAllowed(from: string, { target }: Import): boolean {
   if (computingPackages.includes(packageOf(target))) return true;
   if (!target.startsWith('node:')) return packageModules.get(packageOf(target)) === from;
   if (layers.get(from)?.isPure) return false;
-  if (from === 'env' || computingModules.includes(target)) return true;
+  if (from === 'base/env' || computingModules.includes(target)) return true;
   return nodeModules.get(from)?.includes(target) ?? false;
 }
 

@@ -4,13 +4,13 @@ import { SAMPLE } from '../mutants/arguments.ts';
 import { allMutants } from '../mutants/catalogue.ts';
 import { mutated } from '../mutants/mutant.ts';
 import { suites } from '../mutants/suites.ts';
-import { filesUnder } from './source-files.ts';
+import { filesUnder, moduleOf } from './source-files.ts';
 
 const mutants = allMutants();
 const sources = new Map(filesUnder('src', ['.ts']).map(({ path, text }) => [path, text]));
 
 test('there are mutants of many modules, no two of them the same', () => {
-  const modules = new Set(mutants.map(({ file }) => file.split('/')[1]));
+  const modules = new Set(mutants.map(({ file }) => moduleOf(file)));
   expect(modules.size).toBeGreaterThanOrEqual(10);
   const changes = mutants.map(({ file, find, replace }) => `${file}\n${find}\n${replace}`);
   expect(new Set(changes).size).toBe(mutants.length);

@@ -6,7 +6,9 @@ import { codeOnly, filesUnder, withoutComments } from './source-files.ts';
 const sources = filesUnder('src', ['.ts']).filter(({ path }) => !path.includes('/generated/'));
 
 const rows = Array.from(
-  readPage('src/rpc/grpc/README.md').matchAll(/^\| (.*?) \|.*\| `(\S+\.test\.ts)`: (.*) \|$/gm),
+  readPage('src/base/rpc/grpc/README.md').matchAll(
+    /^\| (.*?) \|.*\| `(\S+\.test\.ts)`: (.*) \|$/gm,
+  ),
   ([, names, file, title]) => ({ names: names!.match(/(?<=`)\w+(?=`)/g) ?? [], file, title }),
 );
 

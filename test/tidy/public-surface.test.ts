@@ -2,8 +2,8 @@
 import type { Command } from 'commander';
 import { expect, test } from 'vitest';
 import { buildProgram } from '../../src/cli/program.ts';
-import { inertTopicSettings } from '../../src/log/inert-settings.ts';
-import { topicLogSettings } from '../../src/log/topic-config.ts';
+import { inertTopicSettings } from '../../src/core/log/inert-settings.ts';
+import { topicLogSettings } from '../../src/core/log/topic-config.ts';
 import { allSettings } from '../../src/server/all-settings.ts';
 import { readPage } from '../support/examples.ts';
 import { type Declaration, readApi } from './api.ts';

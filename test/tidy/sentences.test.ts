@@ -27,5 +27,5 @@ test.each([
   [0, 'messages.includes(one)'],
   [0, '// message.includes(x)'],
 ])('%i sentences are read in %j', (count, text) => {
-  expect(findReadSentences({ path: 'src/log/a.ts', text })).toHaveLength(count);
+  expect(findReadSentences({ path: 'src/core/log/a.ts', text })).toHaveLength(count);
 });

@@ -19,20 +19,20 @@ function readingIn(code: string): RegExp {
 
 /** The files that may read a text, which another program has written. */
 export const foreignTexts: ReadonlyMap<string, string> = new Map([
-  ['src/backup/prune.ts', 'the error codes of S3 servers'],
+  ['src/features/backup/prune.ts', 'the error codes of S3 servers'],
   [
     'src/client/replay/transient-errors.ts',
     'errors of pg, Prisma and PgBouncer that have no code of their own',
   ],
-  ['src/codec/cron.ts', 'the library for cron expressions'],
-  ['src/config/yaml-value.ts', 'the library for YAML'],
-  ['src/env/node-stores.ts', 'Node.js'],
-  ['src/login/sasl-messages.ts', 'the messages of SASL'],
-  ['src/login/scram-exchange.ts', 'the messages of SASL'],
-  ['src/object-store/age-key.ts', 'the library for age'],
-  ['src/rpc/grpc/connection-guard.ts', 'Node.js'],
-  ['src/rpc/grpc/grpc-listener.ts', 'grpc-js'],
-  ['src/rpc/tls/tls-refusal.ts', 'OpenSSL'],
+  ['src/base/codec/cron.ts', 'the library for cron expressions'],
+  ['src/base/config/yaml-value.ts', 'the library for YAML'],
+  ['src/base/env/node-stores.ts', 'Node.js'],
+  ['src/core/login/sasl-messages.ts', 'the messages of SASL'],
+  ['src/core/login/scram-exchange.ts', 'the messages of SASL'],
+  ['src/base/object-store/age-key.ts', 'the library for age'],
+  ['src/base/rpc/grpc/connection-guard.ts', 'Node.js'],
+  ['src/base/rpc/grpc/grpc-listener.ts', 'grpc-js'],
+  ['src/base/rpc/tls/tls-refusal.ts', 'OpenSSL'],
 ]);
 
 /** Code that takes a message or advice apart, so that a new wording would change what it does. */

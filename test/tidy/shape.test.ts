@@ -19,15 +19,21 @@ test('each folder of src has tests', () => {
 
 test('a folder without tests is found', () => {
   const find = (path: string) =>
-    checkTestedFolders([file('src/log/read/a.ts', '')], [file(path, '')]);
-  expect(find('test/unit/log/read/b.test.ts')).toEqual([]);
-  expect(find('test/unit/log/read/helper.ts')).toEqual(['test/unit/log/read has no test']);
-  expect(find('test/unit/log/reader.test.ts')).toEqual(['test/unit/log/read has no test']);
+    checkTestedFolders([file('src/core/log/read/a.ts', '')], [file(path, '')]);
+  expect(find('test/unit/core/log/read/b.test.ts')).toEqual([]);
+  expect(find('test/unit/core/log/read/helper.ts')).toEqual([
+    'test/unit/core/log/read has no test',
+  ]);
+  expect(find('test/unit/core/log/reader.test.ts')).toEqual([
+    'test/unit/core/log/read has no test',
+  ]);
 });
 
 test('every module has a README', () => {
   expect(checkReadmes(filesUnder('src', ['.ts', '.md']))).toEqual([]);
-  expect(checkReadmes([file('src/log/a.ts', '')])).toEqual(['src/log/README.md is missing']);
+  expect(checkReadmes([file('src/core/log/a.ts', '')])).toEqual([
+    'src/core/log/README.md is missing',
+  ]);
 });
 
 test('no test is switched off without a reason, none is run alone', () => {
@@ -35,12 +41,12 @@ test('no test is switched off without a reason, none is run alone', () => {
 });
 
 test('tests that are switched off or run alone are found', () => {
-  const find = (text: string) => checkNarrowedTests([file('test/unit/log/a.test.ts', text)]);
+  const find = (text: string) => checkNarrowedTests([file('test/unit/core/log/a.test.ts', text)]);
   // Put together, so that this file does not find itself.
   const call = (name: string) => `test.${name}('x', () => {});`;
   expect(find(call('only'))).toHaveLength(1);
   expect(find(`// a reason\n${call('only')}`)).toHaveLength(1);
-  expect(find(call('skip'))).toEqual(['test/unit/log/a.test.ts:1 has .skip without a reason']);
+  expect(find(call('skip'))).toEqual(['test/unit/core/log/a.test.ts:1 has .skip without a reason']);
   expect(find(`// needs a kernel with namespaces\n${call('skip')}`)).toEqual([]);
   expect(find(`${call('todo')} // waits for compaction`)).toEqual([]);
   expect(find(`describe.${'skip'}If(true)('x', f);`)).toHaveLength(1);

@@ -22,11 +22,15 @@ export function checkTestedFolders(
   tests: readonly SourceFile[],
 ): string[] {
   const testPaths = tests.map(({ path }) => path).filter((path) => path.endsWith('.test.ts'));
-  return [...new Set(sources.map(({ path }) => posix.dirname(path)))]
-    .filter((folder) => !`${folder}/`.includes('/generated/'))
-    .map((folder) => folder.replace(/^src/, 'test/unit'))
-    .filter((folder) => !testPaths.some((path) => path.startsWith(`${folder}/`)))
-    .map((folder) => `${folder} has no test`);
+  return (
+    [...new Set(sources.map(({ path }) => posix.dirname(path)))]
+      .filter((folder) => !`${folder}/`.includes('/generated/'))
+      // The tests of a feature reach these through whole calls.
+      .filter((folder) => !/^src\/features\/[^/]+\/(controller|use-cases)$/.test(folder))
+      .map((folder) => folder.replace(/^src/, 'test/unit'))
+      .filter((folder) => !testPaths.some((path) => path.startsWith(`${folder}/`)))
+      .map((folder) => `${folder} has no test`)
+  );
 }
 
 /** Modules without a README. */

@@ -37,8 +37,14 @@ export function filesUnder(folder: string, extensions: readonly string[]): Sourc
   );
 }
 
+/** The parts of all features that run in a broker or the controller are one module. */
+const ON_THE_NODE = /^src\/(features)\/[^/]+\/(?:broker|controller|use-cases)\//;
+const FOLDER = /^src\/(features\/[^/]+\/rules|(?:base|core|features|api|tools)\/[^/]+|[^/]+)\//;
+
 /** The module of a file of `src/`, `undefined` for what lies directly in it or elsewhere. */
-export const moduleOf = (path: string): string | undefined => /^src\/([^/]+)\//.exec(path)?.[1];
+export function moduleOf(path: string): string | undefined {
+  return (ON_THE_NODE.exec(path) ?? FOLDER.exec(path))?.[1];
+}
 
 const stringsAndComments =
   /('(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"|`(?:\\.|[^`\\])*`)|\/\/[^\n]*|\/\*[\s\S]*?\*\//g;

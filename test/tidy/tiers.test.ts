@@ -16,7 +16,7 @@ test.each(Object.entries(LISTS))('test/runner/%s.txt names only test files', (_,
 });
 
 test('a new file has the tier of its project, and a listed one that of its list', () => {
-  expect(tierOf('test/unit/log/new.test.ts')).toBe('quick');
+  expect(tierOf('test/unit/core/log/new.test.ts')).toBe('quick');
   expect(tierOf('test/integration/new.test.ts')).toBe('heavy');
   expect(tierOf('test/simulation/new.test.ts')).toBeUndefined();
   for (const tier of ['quick', 'heavy'] as const)
@@ -29,13 +29,13 @@ test('the main job is tested on every system', () => {
 });
 
 test('a change selects the tidy tests, changed tests, and the quick tests of its module', () => {
-  const [tidy, log, login, real] = ['tidy', 'unit/log', 'unit/login', 'integration'].map(
+  const [tidy, log, login, real] = ['tidy', 'unit/core/log', 'unit/core/login', 'integration'].map(
     (folder) => `test/${folder}/a.test.ts`,
   );
   const select = (path: string) => testsOfChanges([path], [tidy, log, login, real, ...LISTS.heavy]);
-  expect(select('src/log/README.md')).toEqual([tidy]);
-  expect(select('src/log/read/a.ts')).toEqual([tidy, log]);
-  expect(select('test/unit/login/helper.ts')).toEqual([tidy, login]);
+  expect(select('src/core/log/README.md')).toEqual([tidy]);
+  expect(select('src/core/log/read/a.ts')).toEqual([tidy, log]);
+  expect(select('test/unit/core/login/helper.ts')).toEqual([tidy, login]);
   expect(select(real)).toEqual([tidy, real]);
 });
 

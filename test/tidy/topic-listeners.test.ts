@@ -18,7 +18,7 @@ const EVENTS = {
 };
 
 const files = filesUnder('src', ['.ts', '.md']);
-const textOf = (name: string) => files.find(({ path }) => path === `src/broker/${name}`)!.text;
+const textOf = (name: string) => files.find(({ path }) => path === `src/core/broker/${name}`)!.text;
 const services = files.find(({ path }) => path === 'src/server/wiring/node-broker.ts')!.text;
 const listeners = /new TopicListeners\(\s*\[([^\]]+)\]/
   .exec(services)![1]
@@ -29,7 +29,7 @@ const rows = Array.from(
   ([, listener, event, text]) => ({ listener, event, text }),
 );
 
-test('src/broker/topics/README.md has a row for each listener and event', () => {
+test('src/core/broker/topics/README.md has a row for each listener and event', () => {
   expect(rows.map(({ listener, event }) => `${listener}: ${event}`)).toEqual(
     listeners.flatMap((listener) => Object.keys(EVENTS).map((event) => `${listener}: ${event}`)),
   );
@@ -38,7 +38,7 @@ test('src/broker/topics/README.md has a row for each listener and event', () => 
 test.each(listeners)('the rows of %s name exactly the methods that it has', (name) => {
   const source = files.find(
     ({ path, text }) =>
-      /^src\/(broker|tier)\//.test(path) && text.includes(`export class ${name} `),
+      /^src\/(core\/broker|features)\//.test(path) && text.includes(`export class ${name} `),
   )!.text;
   for (const { listener, event, text } of rows) {
     const method = EVENTS[event];

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Kafka, logLevel, Partitioners } from 'kafkajs';
-import { Compression } from '../../../src/codec/compression.ts';
-import { BatchBuilder } from '../../../src/records/batch-builder.ts';
+import { Compression } from '../../../src/base/codec/compression.ts';
+import { BatchBuilder } from '../../../src/core/records/batch-builder.ts';
 import { root } from '../../../test/support/examples.ts';
 import { KafkaCaller, produceRequest } from '../../../test/support/kafka-caller.ts';
 

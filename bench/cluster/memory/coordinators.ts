@@ -1,9 +1,13 @@
-import { partitionOfKey } from '../../../src/coordinator/shard-topic.ts';
-import { nodeEnv } from '../../../src/env/node-env.ts';
-import { GROUPS_TOPIC, SCHEDULED_TOPIC, TRANSACTIONS_TOPIC } from '../../../src/metadata/image.ts';
-import { groupMethods, transactionMethods } from '../../../src/rpc/api/services.ts';
-import { GrpcTransport } from '../../../src/rpc/grpc/grpc-transport.ts';
-import { call, type Method } from '../../../src/rpc/method.ts';
+import { nodeEnv } from '../../../src/base/env/node-env.ts';
+import { groupMethods, transactionMethods } from '../../../src/base/rpc/api/services.ts';
+import { GrpcTransport } from '../../../src/base/rpc/grpc/grpc-transport.ts';
+import { call, type Method } from '../../../src/base/rpc/method.ts';
+import { partitionOfKey } from '../../../src/core/coordinator/shard-topic.ts';
+import {
+  GROUPS_TOPIC,
+  SCHEDULED_TOPIC,
+  TRANSACTIONS_TOPIC,
+} from '../../../src/core/metadata/image.ts';
 import { sleep } from '../../load/clock.ts';
 import { PARTITIONS, type Scene, type StateLoad, TOPIC } from './state-load.ts';
 

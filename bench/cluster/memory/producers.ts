@@ -1,5 +1,5 @@
-import { RETRY_MS } from '../../../src/log/derived/producers/producer-table.ts';
-import { producerId } from '../../../src/model/ids.ts';
+import { producerId } from '../../../src/base/model/ids.ts';
+import { RETRY_MS } from '../../../src/core/log/derived/producers/producer-table.ts';
 import { sleep } from '../../load/clock.ts';
 import { appendToAll, batchOfOne } from './raw-batches.ts';
 import { PARTITIONS, type Scene, type StateLoad, TOPIC } from './state-load.ts';

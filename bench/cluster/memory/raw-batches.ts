@@ -1,14 +1,14 @@
-import { nodeEnv } from '../../../src/env/node-env.ts';
-import { BatchBuilder } from '../../../src/records/batch-builder.ts';
-import type { BatchProducer } from '../../../src/records/seal-batch.ts';
-import { produceMethod } from '../../../src/rpc/api/log-service.ts';
+import { nodeEnv } from '../../../src/base/env/node-env.ts';
+import { produceMethod } from '../../../src/base/rpc/api/log-service.ts';
 import {
   Acks,
   type ProducedPartition,
   type ProducePartition,
-} from '../../../src/rpc/generated/varve/v1/log.codec.ts';
-import { GrpcTransport } from '../../../src/rpc/grpc/grpc-transport.ts';
-import { openStream } from '../../../src/rpc/method.ts';
+} from '../../../src/base/rpc/generated/varve/v1/log.codec.ts';
+import { GrpcTransport } from '../../../src/base/rpc/grpc/grpc-transport.ts';
+import { openStream } from '../../../src/base/rpc/method.ts';
+import { BatchBuilder } from '../../../src/core/records/batch-builder.ts';
+import type { BatchProducer } from '../../../src/core/records/seal-batch.ts';
 import { sleep } from '../../load/clock.ts';
 import { PARTITIONS, type Scene, TOPIC } from './state-load.ts';
 

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from 'commander';
-import { parseQuantity, timeUnits } from '../../model/units.ts';
-import { parseAddress } from '../../rpc/address.ts';
+import { parseQuantity, timeUnits } from '../../base/model/units.ts';
+import { parseAddress } from '../../base/rpc/address.ts';
 import { parseStartPosition, START_POSITION_FORMS, type StartPosition } from './start-position.ts';
 
 /** Settings by key, from `--config key=value` given any number of times. */

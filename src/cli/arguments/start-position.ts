@@ -1,4 +1,4 @@
-import { parseQuantity, timeUnits } from '../../model/units.ts';
+import { parseQuantity, timeUnits } from '../../base/model/units.ts';
 
 /** Where a reader begins. */
 export type StartPosition =

@@ -1,5 +1,5 @@
+import { secondsMistake } from '../../base/codec/schedule-input.ts';
 import type { Client } from '../../client/main.ts';
-import { secondsMistake } from '../../codec/schedule-input.ts';
 import type { StartPosition } from '../arguments/start-position.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { LEADERS_TIMEOUT_MS } from './topic-offsets.ts';

@@ -1,7 +1,7 @@
+import { printable } from '../../base/model/printable.ts';
 import { MOVING_KEYS_WARNING } from '../../client/admin/lagging-groups.ts';
 import type { Client, ClientTls } from '../../client/main.ts';
 import { LEADERLESS_WARNING, warningLogger } from '../../client/warnings.ts';
-import { printable } from '../../model/printable.ts';
 import { brokerList } from '../arguments/option-values.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';

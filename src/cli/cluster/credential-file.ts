@@ -1,5 +1,5 @@
-import { fileText } from '../../config/file-text.ts';
-import type { FileSystem } from '../../env/ports.ts';
+import { fileText } from '../../base/config/file-text.ts';
+import type { FileSystem } from '../../base/env/ports.ts';
 
 /**
  * Reads a file now, so that a wrong path fails the command. The function that it returns gives the

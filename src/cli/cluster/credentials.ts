@@ -1,6 +1,6 @@
+import { SettingError } from '../../base/config/setting.ts';
+import { readYaml } from '../../base/config/settings-file.ts';
 import type { ConnectOptions } from '../../client/main.ts';
-import { SettingError } from '../../config/setting.ts';
-import { readYaml } from '../../config/settings-file.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { openCredentialFile } from './credential-file.ts';

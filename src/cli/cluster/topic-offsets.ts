@@ -1,6 +1,6 @@
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
 import { VarveError } from '../../client/errors.ts';
 import type { Admin, CallOptions } from '../../client/main.ts';
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
 
 /** Long enough for an election. */
 export const LEADERS_TIMEOUT_MS = 5_000;

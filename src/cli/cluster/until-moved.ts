@@ -1,11 +1,11 @@
+import { delay } from '../../base/env/abortable.ts';
+import { isHiddenName } from '../../base/model/hidden-name.ts';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
+import { nameList } from '../../base/model/name-list.ts';
+import { counted } from '../../base/model/quantities.ts';
 import { isMoving, type ListedPartition, listPartitions } from '../../client/admin/partitions.ts';
 import type { Admin } from '../../client/main.ts';
-import { delay } from '../../env/abortable.ts';
-import { isHiddenName } from '../../model/hidden-name.ts';
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import { nameList } from '../../model/name-list.ts';
-import { counted } from '../../model/quantities.ts';
-import { measureCopies } from '../../operations/copy-progress.ts';
+import { measureCopies } from '../../tools/operations/copy-progress.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { formatCount } from '../output/progress.ts';

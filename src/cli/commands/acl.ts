@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
+import { aclsOf } from '../../base/model/grants.ts';
+import { printable } from '../../base/model/printable.ts';
 import type { AccessQuestion, Acl, Grant } from '../../client/main.ts';
-import { doubtAbout } from '../../controller/access/acl-doubts.ts';
-import { aclsOf } from '../../model/grants.ts';
-import { printable } from '../../model/printable.ts';
+import { doubtAbout } from '../../core/controller/access/acl-doubts.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { addItem, someText } from '../arguments/option-values.ts';
 import { withAdmin } from '../cluster/with-admin.ts';

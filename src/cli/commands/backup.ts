@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { byteUnits, parseQuantity } from '../../model/units.ts';
+import { byteUnits, parseQuantity } from '../../base/model/units.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { addKeyValue, duration, someText, wholeNumber } from '../arguments/option-values.ts';
 import { parseTime } from '../arguments/start-position.ts';

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
+import { eventText } from '../../base/model/event-text.ts';
+import { printable } from '../../base/model/printable.ts';
+import { formatAddress } from '../../base/rpc/address.ts';
 import { listPartitions } from '../../client/admin/partitions.ts';
 import { stateOf } from '../../client/health/observed.ts';
-import { eventText } from '../../model/event-text.ts';
-import { printable } from '../../model/printable.ts';
-import { formatAddress } from '../../rpc/address.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { withClient } from '../cluster/connection.ts';
 import { withAdmin } from '../cluster/with-admin.ts';

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { documentSettings } from '../../config/document-settings.ts';
-import { planBrokerSettings } from '../../operations/broker-plan.ts';
+import { documentSettings } from '../../base/config/document-settings.ts';
+import { planBrokerSettings } from '../../tools/operations/broker-plan.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { addKeyValue, type KeyValues, wholeNumber } from '../arguments/option-values.ts';
 import { withClient } from '../cluster/connection.ts';

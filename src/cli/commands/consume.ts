@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
+import type { Timer } from '../../base/env/ports.ts';
 import { SHOWING_RECORDS } from '../../client/consumer/consumer-options.ts';
 import type { Client } from '../../client/main.ts';
-import type { Timer } from '../../env/ports.ts';
 import { addConnection, addLineFormat, type OptionsOf } from '../arguments/declare.ts';
 import { anyNumber, someText, startPosition, wholeNumber } from '../arguments/option-values.ts';
 import { clientPosition, START_POSITION_FORMS } from '../arguments/start-position.ts';

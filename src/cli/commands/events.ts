@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander';
+import { recordFields } from '../../base/codec/record-text.ts';
+import { printable } from '../../base/model/printable.ts';
 import { headerText } from '../../client/consumer/record-headers.ts';
-import { recordFields } from '../../codec/record-text.ts';
-import { printable } from '../../model/printable.ts';
-import { PRINCIPAL_HEADER } from '../../records/principal-header.ts';
+import { PRINCIPAL_HEADER } from '../../core/records/principal-header.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { anyNumber } from '../arguments/option-values.ts';
 import {

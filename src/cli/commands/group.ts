@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
+import { partitionName } from '../../base/model/ids.ts';
+import { printable } from '../../base/model/printable.ts';
 import { outcomesOf } from '../../client/admin/failed-items.ts';
-import { partitionName } from '../../model/ids.ts';
-import { printable } from '../../model/printable.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { addPartitions } from '../arguments/option-values.ts';
 import { withAdmin } from '../cluster/with-admin.ts';

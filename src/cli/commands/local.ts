@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { VarveError } from '../../client/errors.ts';
-import { IDENTITY_FILE } from '../../log/format/file-names.ts';
+import { IDENTITY_FILE } from '../../core/log/format/file-names.ts';
 import type { OptionsOf } from '../arguments/declare.ts';
 import { addItem, someText, wholeNumber } from '../arguments/option-values.ts';
 import { DEFAULT_BROKERS, withClient } from '../cluster/connection.ts';

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
-import { nodeId } from '../../model/ids.ts';
+import { nodeId } from '../../base/model/ids.ts';
 import { addNoun } from '../arguments/declare.ts';
 import { wholeNumber } from '../arguments/option-values.ts';
 import type { CommandContext } from '../command-context.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { partitionName } from '../../model/ids.ts';
+import { partitionName } from '../../base/model/ids.ts';
 import { addAdminOptions } from '../arguments/declare.ts';
 import { heldStableOffsets, LEADERS_TIMEOUT_MS, offsetsOf } from '../cluster/topic-offsets.ts';
 import { withAdmin } from '../cluster/with-admin.ts';

@@ -1,9 +1,9 @@
 import type { Readable } from 'node:stream';
 import { type Command, Option } from 'commander';
+import type { Timer } from '../../base/env/ports.ts';
+import type { ErrorName } from '../../base/model/errors.ts';
+import { counted } from '../../base/model/quantities.ts';
 import type { Producer, ProducerRecord, RecordMetadata, Scheduled } from '../../client/main.ts';
-import type { Timer } from '../../env/ports.ts';
-import type { ErrorName } from '../../model/errors.ts';
-import { counted } from '../../model/quantities.ts';
 import { addConnection, type OptionsOf } from '../arguments/declare.ts';
 import { duration, durationOrZero, separator, wholeNumber } from '../arguments/option-values.ts';
 import { withClient } from '../cluster/connection.ts';

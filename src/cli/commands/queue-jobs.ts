@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander';
+import { printable } from '../../base/model/printable.ts';
+import { counted } from '../../base/model/quantities.ts';
 import type { QueueWorker, SteeredJobs, UnfinishedJob } from '../../client/main.ts';
-import { printable } from '../../model/printable.ts';
-import { counted } from '../../model/quantities.ts';
-import { impactsOfDrop } from '../../operations/queue-impact.ts';
+import { impactsOfDrop } from '../../tools/operations/queue-impact.ts';
 import { addAdminOptions } from '../arguments/declare.ts';
 import { addItem, someText, wholeNumber } from '../arguments/option-values.ts';
 import { withClient } from '../cluster/connection.ts';

@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { Warning } from '../../base/model/client-warnings.ts';
+import { printable } from '../../base/model/printable.ts';
 import type { QueueChanges, QueueRate, QueueSettings } from '../../client/main.ts';
-import type { Warning } from '../../model/client-warnings.ts';
-import { printable } from '../../model/printable.ts';
-import { planQueueChange } from '../../operations/queue-plan.ts';
+import { planQueueChange } from '../../tools/operations/queue-plan.ts';
 import { addAdminOptions } from '../arguments/declare.ts';
 import {
   addHeaderValue,

@@ -1,8 +1,8 @@
+import { textField } from '../../base/codec/record-text.ts';
+import { printable, printableBlock } from '../../base/model/printable.ts';
+import { describeQuantity, timeUnits } from '../../base/model/units.ts';
 import { VarveError } from '../../client/errors.ts';
 import type { QueueSettings, UnfinishedJob } from '../../client/main.ts';
-import { textField } from '../../codec/record-text.ts';
-import { printable, printableBlock } from '../../model/printable.ts';
-import { describeQuantity, timeUnits } from '../../model/units.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 const EXCERPT_LENGTH = 40;

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
+import { printable } from '../../base/model/printable.ts';
 import type { QueueDescription } from '../../client/main.ts';
-import { printable } from '../../model/printable.ts';
-import { queueDeletionImpacts } from '../../operations/assess-impact.ts';
+import { queueDeletionImpacts } from '../../tools/operations/assess-impact.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { addPartitions, startPosition } from '../arguments/option-values.ts';
 import { clientPosition, START_POSITION_FORMS } from '../arguments/start-position.ts';

@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
+import { nameList } from '../../base/model/name-list.ts';
 import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import type { QuorumDescription } from '../../client/main.ts';
-import { nameList } from '../../model/name-list.ts';
 import type { SurvivorReport } from '../../server/storage/quorum-recovery.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { wholeNumber } from '../arguments/option-values.ts';

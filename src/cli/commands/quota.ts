@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { byteUnits, describeQuantity, parseQuantity } from '../../model/units.ts';
+import { byteUnits, describeQuantity, parseQuantity } from '../../base/model/units.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { someText } from '../arguments/option-values.ts';
 import { withAdmin } from '../cluster/with-admin.ts';

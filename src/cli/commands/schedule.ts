@@ -1,9 +1,9 @@
 import { type Command, Option } from 'commander';
+import { textField } from '../../base/codec/record-text.ts';
+import { printable } from '../../base/model/printable.ts';
+import { utcText } from '../../base/model/quantities.ts';
 import type { Admin, CallOptions, ScheduleListing } from '../../client/main.ts';
-import { textField } from '../../codec/record-text.ts';
-import { printable } from '../../model/printable.ts';
-import { utcText } from '../../model/quantities.ts';
-import { findSchedule, noSchedule, ruleText } from '../../operations/schedules.ts';
+import { findSchedule, noSchedule, ruleText } from '../../tools/operations/schedules.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { addHeaderValue, duration, someText, wholeNumber } from '../arguments/option-values.ts';
 import { withClient } from '../cluster/connection.ts';

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
+import { textField } from '../../base/codec/record-text.ts';
 import type { Version } from '../../client/main.ts';
-import { textField } from '../../codec/record-text.ts';
 import { addAdminOptions, addConnection, addNoun } from '../arguments/declare.ts';
 import {
   addKeyed,

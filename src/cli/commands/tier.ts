@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
+import { nameList } from '../../base/model/name-list.ts';
+import { printable } from '../../base/model/printable.ts';
+import { counted, sizeText, utcText } from '../../base/model/quantities.ts';
 import type { Admin, DamagedObject, TierStatus } from '../../client/main.ts';
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import { nameList } from '../../model/name-list.ts';
-import { printable } from '../../model/printable.ts';
-import { counted, sizeText, utcText } from '../../model/quantities.ts';
-import { ADOPTION } from '../../operations/tier-impact.ts';
+import { ADOPTION } from '../../tools/operations/tier-impact.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { addKeyValue, someText, wholeNumber } from '../arguments/option-values.ts';
 import { withClient } from '../cluster/connection.ts';

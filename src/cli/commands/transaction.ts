@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
+import { partitionName } from '../../base/model/ids.ts';
+import { printable } from '../../base/model/printable.ts';
 import {
   hangingIn,
   type StrayTransaction,
   scanTransactions,
 } from '../../client/admin/transaction-scan.ts';
 import type { Admin, CallOptions, TransactionListing } from '../../client/main.ts';
-import { partitionName } from '../../model/ids.ts';
-import { printable } from '../../model/printable.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { anyNumber, someText, wholeNumber } from '../arguments/option-values.ts';
 import { withClient } from '../cluster/connection.ts';

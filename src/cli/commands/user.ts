@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { passwordIn } from '../../codec/password-text.ts';
-import { fileText } from '../../config/file-text.ts';
-import { principalOf } from '../../model/acl.ts';
-import { printable } from '../../model/printable.ts';
+import { passwordIn } from '../../base/codec/password-text.ts';
+import { fileText } from '../../base/config/file-text.ts';
+import { principalOf } from '../../base/model/acl.ts';
+import { printable } from '../../base/model/printable.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';

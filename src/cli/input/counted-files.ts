@@ -1,4 +1,4 @@
-import type { File, FileSystem } from '../../env/ports.ts';
+import type { File, FileSystem } from '../../base/env/ports.ts';
 
 /** Wraps `files` so that `onRead` counts all bytes read from opened files. */
 export function countReads(files: FileSystem, onRead: (bytes: number) => void): FileSystem {

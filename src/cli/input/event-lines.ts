@@ -1,12 +1,12 @@
 import { isUtf8 } from 'node:buffer';
-import type { Clock } from '../../env/ports.ts';
+import type { Clock } from '../../base/env/ports.ts';
+import { beginsAppend, ID_HEADER } from '../../core/records/append-id.ts';
 import {
   type Append,
   isMarker,
   type SourceEvent,
   sizeOf,
-} from '../../operations/stores/appends.ts';
-import { beginsAppend, ID_HEADER } from '../../records/append-id.ts';
+} from '../../tools/operations/stores/appends.ts';
 import { bytesOf, headersOf, objectOf, parseJson, timeOf } from './json-record.ts';
 import { LineError } from './keyed-line.ts';
 

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import type { ProducerRecord } from '../../client/main.ts';
-import type { RecordHeader } from '../../records/record.ts';
+import type { RecordHeader } from '../../core/records/record.ts';
 import { parseTime } from '../arguments/start-position.ts';
 import { LineError } from './keyed-line.ts';
 

@@ -1,10 +1,10 @@
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, resolve } from 'node:path';
-import { FileError, type FileSystem } from '../../env/ports.ts';
-import { CHECKPOINT_FILE, parseFolder, parseOffsetFile } from '../../log/format/file-names.ts';
-import type { JournalWrite } from '../../log/format/journal-format.ts';
-import { inspectJournal, writesOfFolder } from '../../log/recovery/inspect-journal.ts';
-import type { FoundJournal } from '../../log/recovery/journal-replay.ts';
+import { FileError, type FileSystem } from '../../base/env/ports.ts';
+import { CHECKPOINT_FILE, parseFolder, parseOffsetFile } from '../../core/log/format/file-names.ts';
+import type { JournalWrite } from '../../core/log/format/journal-format.ts';
+import { inspectJournal, writesOfFolder } from '../../core/log/recovery/inspect-journal.ts';
+import type { FoundJournal } from '../../core/log/recovery/journal-replay.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 /** The folder of a partition, with the totals of its segments. */

@@ -1,4 +1,4 @@
-import type { Timers } from '../../env/ports.ts';
+import type { Timers } from '../../base/env/ports.ts';
 import { type Output, OutputClosedError } from './output.ts';
 
 /** A line of the input that is stored, or scheduled. */

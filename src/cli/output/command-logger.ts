@@ -1,7 +1,7 @@
 import { styleText } from 'node:util';
-import { printable } from '../../model/printable.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import { type LogLevel, pinoLogger } from '../../telemetry/pino-logger.ts';
+import { printable } from '../../base/model/printable.ts';
+import type { Logger } from '../../base/telemetry/logger.ts';
+import { type LogLevel, pinoLogger } from '../../base/telemetry/pino-logger.ts';
 import type { CommandContext } from '../command-context.ts';
 
 const COLORS = { debug: 'gray', info: 'green', warn: 'yellow', error: 'red' } as const;

@@ -1,6 +1,6 @@
+import { printable } from '../../base/model/printable.ts';
 import { errorText } from '../../client/error-text.ts';
 import type { Outcome } from '../../client/main.ts';
-import { printable } from '../../model/printable.ts';
 import type { Output } from './output.ts';
 
 export function successes<T>(outcomes: readonly Outcome<T>[]): Omit<T, 'error'>[] {

@@ -1,4 +1,4 @@
-import { printable } from '../../model/printable.ts';
+import { printable } from '../../base/model/printable.ts';
 
 /** The part of a writable stream that is used here; `process.stdout` is one. */
 export interface OutputStream {

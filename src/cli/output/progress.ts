@@ -1,4 +1,4 @@
-import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import type { Clock, Timer, Timers } from '../../base/env/ports.ts';
 import type { Output } from './output.ts';
 
 const REDRAW_MS = 200;

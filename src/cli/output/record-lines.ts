@@ -1,4 +1,4 @@
-import { type ReadRecord, recordFields } from '../../codec/record-text.ts';
+import { type ReadRecord, recordFields } from '../../base/codec/record-text.ts';
 import type { ChunkedOutput } from './chunked-output.ts';
 
 /** How a command prints records. */

@@ -1,5 +1,5 @@
+import { schemaIdOf } from '../../base/model/schema-id.ts';
 import type { ConsumerRecord } from '../../client/api/records.ts';
-import { schemaIdOf } from '../../model/schema-id.ts';
 
 /** Binary data of another kind may seem to have a new id in each record. */
 const MAX_NOTICES = 20;

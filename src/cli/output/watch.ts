@@ -1,4 +1,4 @@
-import { delay } from '../../env/abortable.ts';
+import { delay } from '../../base/env/abortable.ts';
 import type { CommandContext } from '../command-context.ts';
 
 export interface WatchOptions {

@@ -1,7 +1,7 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { garbageWatchers } from '../../codec/garbage.ts';
-import type { Timers } from '../../env/ports.ts';
+import { garbageWatchers } from '../../base/codec/garbage.ts';
+import type { Timers } from '../../base/env/ports.ts';
 
 const MIB = 1024 ** 2;
 /**

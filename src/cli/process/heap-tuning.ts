@@ -1,7 +1,7 @@
 import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { PeriodicTask } from '../../env/periodic-task.ts';
-import type { Timers } from '../../env/ports.ts';
+import { PeriodicTask } from '../../base/env/periodic-task.ts';
+import type { Timers } from '../../base/env/ports.ts';
 
 /** V8 frees young buffers after 64 MB. With less headroom it collects the whole heap first. */
 const BUSY_HEADROOM_BYTES = 85e6;

@@ -1,11 +1,11 @@
 import { extname, join } from 'node:path';
-import { accessSettings } from '../../access/access-config.ts';
-import { type GivenSetting, parseSettings } from '../../config/parse-settings.ts';
-import { SettingError } from '../../config/setting.ts';
-import type { FileSystem } from '../../env/ports.ts';
-import { httpApiSettings } from '../../http/http-config.ts';
-import { IDENTITY_FILE } from '../../log/format/file-names.ts';
-import { nodeId } from '../../model/ids.ts';
+import { httpApiSettings } from '../../api/http/http-config.ts';
+import { type GivenSetting, parseSettings } from '../../base/config/parse-settings.ts';
+import { SettingError } from '../../base/config/setting.ts';
+import type { FileSystem } from '../../base/env/ports.ts';
+import { nodeId } from '../../base/model/ids.ts';
+import { accessSettings } from '../../core/access/access-config.ts';
+import { IDENTITY_FILE } from '../../core/log/format/file-names.ts';
 import { serverSettings } from '../../server/server-config.ts';
 import { parseVoters } from '../../server/voters.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';

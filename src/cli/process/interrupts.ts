@@ -1,4 +1,4 @@
-import type { Clock, Timers } from '../../env/ports.ts';
+import type { Clock, Timers } from '../../base/env/ports.ts';
 import { Interrupted, type InterruptSignal, interruptSignals } from '../exit-code.ts';
 
 /** How often to check that the parent process is alive. */

@@ -1,6 +1,6 @@
-import { orAbort } from '../../env/abortable.ts';
-import { lossIn } from '../../model/confirmation.ts';
-import { printable } from '../../model/printable.ts';
+import { orAbort } from '../../base/env/abortable.ts';
+import { lossIn } from '../../base/model/confirmation.ts';
+import { printable } from '../../base/model/printable.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 

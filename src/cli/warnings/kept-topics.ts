@@ -1,6 +1,6 @@
+import { utcText } from '../../base/model/quantities.ts';
 import { VarveError } from '../../client/errors.ts';
 import type { Admin } from '../../client/main.ts';
-import { utcText } from '../../model/quantities.ts';
 import type { CommandContext } from '../command-context.ts';
 
 /** Chooses among the deleted topics by a name, and by `--id` if it is given. */

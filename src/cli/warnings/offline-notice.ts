@@ -1,6 +1,6 @@
+import { partitionName } from '../../base/model/ids.ts';
+import { nameList } from '../../base/model/name-list.ts';
 import type { Client } from '../../client/main.ts';
-import { partitionName } from '../../model/ids.ts';
-import { nameList } from '../../model/name-list.ts';
 import type { CommandContext } from '../command-context.ts';
 
 /** Names the leaderless partitions, so that a reader's output is not mistaken for complete. */

@@ -1,7 +1,7 @@
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
+import { nameList } from '../../base/model/name-list.ts';
 import { VarveError } from '../../client/errors.ts';
 import type { Admin } from '../../client/main.ts';
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import { nameList } from '../../model/name-list.ts';
 import type { CommandContext } from '../command-context.ts';
 
 /** Busy producers always have younger transactions open. */

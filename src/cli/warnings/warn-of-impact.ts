@@ -1,7 +1,7 @@
+import { printable } from '../../base/model/printable.ts';
 import type { Admin } from '../../client/main.ts';
-import { printable } from '../../model/printable.ts';
-import type { Asking } from '../../operations/assess-impact.ts';
-import { hasLoss, type Impact } from '../../operations/impact.ts';
+import type { Asking } from '../../tools/operations/assess-impact.ts';
+import { hasLoss, type Impact } from '../../tools/operations/impact.ts';
 import type { CommandContext } from '../command-context.ts';
 import { askAtTerminal, confirm, type ImpactOptions } from './confirm.ts';
 

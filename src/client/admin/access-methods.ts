@@ -1,11 +1,11 @@
-import { saltPassword } from '../../codec/scram.ts';
-import { type Acl, type AclFilter, principalOf, type Resource } from '../../model/acl.ts';
-import { ApiError } from '../../model/errors.ts';
-import { aclsOf, type Grant, operationOf } from '../../model/grants.ts';
-import { adminMethods } from '../../rpc/api/services.ts';
-import { fromErrorMessage } from '../../rpc/error-message.ts';
-import type * as messages from '../../rpc/generated/varve/v1/access.ts';
-import type { AccessChange } from '../../rpc/generated/varve/v1/admin.ts';
+import { saltPassword } from '../../base/codec/scram.ts';
+import { type Acl, type AclFilter, principalOf, type Resource } from '../../base/model/acl.ts';
+import { ApiError } from '../../base/model/errors.ts';
+import { aclsOf, type Grant, operationOf } from '../../base/model/grants.ts';
+import { adminMethods } from '../../base/rpc/api/services.ts';
+import { fromErrorMessage } from '../../base/rpc/error-message.ts';
+import type * as messages from '../../base/rpc/generated/varve/v1/access.ts';
+import type { AccessChange } from '../../base/rpc/generated/varve/v1/admin.ts';
 import type { Admin } from '../api/admin.ts';
 import type {
   AccessExplanation,

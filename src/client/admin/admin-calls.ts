@@ -1,7 +1,7 @@
-import type { ErrorName } from '../../model/errors.ts';
-import type { TopicPartition } from '../../model/ids.ts';
-import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
-import type { Method } from '../../rpc/method.ts';
+import type { ErrorName } from '../../base/model/errors.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
+import type { Error as ErrorMessage } from '../../base/rpc/generated/varve/v1/error.ts';
+import type { Method } from '../../base/rpc/method.ts';
 import type { OffsetQuery, PartitionOffset } from '../api/admin-records.ts';
 import type { HiddenOption, TopicDescription } from '../api/admin-topics.ts';
 import type { CallOptions, Outcome } from '../api/calls.ts';

@@ -1,10 +1,10 @@
-import { delay } from '../../env/abortable.ts';
-import { adminMethods } from '../../rpc/api/services.ts';
+import { delay } from '../../base/env/abortable.ts';
+import { adminMethods } from '../../base/rpc/api/services.ts';
 import type {
   Broker,
   DescribeClusterResponse,
   MetadataVersions,
-} from '../../rpc/generated/varve/v1/admin.ts';
+} from '../../base/rpc/generated/varve/v1/admin.ts';
 import type { ClusterSurvey, SurveyedBroker } from '../api/admin-cluster.ts';
 import { VarveError } from '../errors.ts';
 import type { AdminCalls } from './admin-calls.ts';

@@ -1,5 +1,5 @@
-import { adminMethods } from '../../rpc/api/services.ts';
-import type { ConfigEntry as ConfigEntryMessage } from '../../rpc/generated/varve/v1/admin.ts';
+import { adminMethods } from '../../base/rpc/api/services.ts';
+import type { ConfigEntry as ConfigEntryMessage } from '../../base/rpc/generated/varve/v1/admin.ts';
 import type { ConfigEntry, ConfigMethods } from '../api/admin-configs.ts';
 import { forceOf, onlyKnown, topicName } from '../options.ts';
 import { type AdminCalls, asText, checkedNodeId, topicOutcome } from './admin-calls.ts';

@@ -1,7 +1,7 @@
-import type { Warning } from '../../model/client-warnings.ts';
-import { DEDUPLICATION_WINDOW } from '../../model/deduplication.ts';
-import { PRINCIPAL_SETTING } from '../../model/topic-kinds.ts';
-import { byteUnits, parseQuantity, timeUnits } from '../../model/units.ts';
+import type { Warning } from '../../base/model/client-warnings.ts';
+import { DEDUPLICATION_WINDOW } from '../../base/model/deduplication.ts';
+import { PRINCIPAL_SETTING } from '../../base/model/topic-kinds.ts';
+import { byteUnits, parseQuantity, timeUnits } from '../../base/model/units.ts';
 import type { Admin } from '../api/admin.ts';
 import type { ConfigEntry } from '../api/admin-configs.ts';
 import type { CreatedTopic, TopicDifference, TopicSpec } from '../api/admin-topics.ts';

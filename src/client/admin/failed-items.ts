@@ -1,4 +1,4 @@
-import { partsOf, withParts } from '../../model/error-parts.ts';
+import { partsOf, withParts } from '../../base/model/error-parts.ts';
 import type { Admin } from '../api/admin.ts';
 import type { Outcome } from '../api/calls.ts';
 import { type KnownErrorCode, VarveError } from '../errors.ts';

@@ -1,8 +1,8 @@
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import { groupMethods } from '../../rpc/api/services.ts';
-import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
-import type { DescribeGroupResponse } from '../../rpc/generated/varve/v1/group.ts';
-import type { Method } from '../../rpc/method.ts';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
+import { groupMethods } from '../../base/rpc/api/services.ts';
+import type { Error as ErrorMessage } from '../../base/rpc/generated/varve/v1/error.ts';
+import type { DescribeGroupResponse } from '../../base/rpc/generated/varve/v1/group.ts';
+import type { Method } from '../../base/rpc/method.ts';
 import type {
   GroupDescription,
   GroupList,

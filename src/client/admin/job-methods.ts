@@ -1,7 +1,7 @@
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import { jobMethods as methods } from '../../rpc/api/services.ts';
-import type * as wire from '../../rpc/generated/varve/v1/job.ts';
-import type { Method } from '../../rpc/method.ts';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
+import { jobMethods as methods } from '../../base/rpc/api/services.ts';
+import type * as wire from '../../base/rpc/generated/varve/v1/job.ts';
+import type { Method } from '../../base/rpc/method.ts';
 import type { Admin } from '../api/admin.ts';
 import type { JobMethods, JobState, SteeredJobs, UnfinishedJob } from '../api/admin-jobs.ts';
 import type { QueueDescription } from '../api/admin-queues.ts';

@@ -1,5 +1,5 @@
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import type { PartitionReplicas } from '../../rpc/generated/varve/v1/admin.ts';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
+import type { PartitionReplicas } from '../../base/rpc/generated/varve/v1/admin.ts';
 import type { Admin } from '../api/admin.ts';
 import type { CallOptions } from '../api/calls.ts';
 import { BRIEFLY, orNothing } from './briefly.ts';

@@ -1,5 +1,5 @@
-import type { TopicPartition } from '../../model/ids.ts';
-import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
+import type { PartitionDescription } from '../../base/rpc/generated/varve/v1/admin.ts';
 import type { HiddenOption } from '../api/admin-topics.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { TopicQueries } from './admin-calls.ts';

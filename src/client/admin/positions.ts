@@ -1,4 +1,4 @@
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
 import type { Position } from '../api/admin-groups.ts';
 import type { OffsetSpec } from '../api/admin-records.ts';
 import type { CallOptions, Outcome } from '../api/calls.ts';

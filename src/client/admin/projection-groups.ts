@@ -1,4 +1,4 @@
-import { isMirror, PROJECTION_SUFFIX } from '../../model/projection-mirror.ts';
+import { isMirror, PROJECTION_SUFFIX } from '../../base/model/projection-mirror.ts';
 import { VarveError } from '../errors.ts';
 
 const asProjection: unique symbol = Symbol('asProjection');

@@ -4,7 +4,7 @@ import type {
   KeyLimits,
   Queue,
   QueueFilter,
-} from '../../rpc/generated/varve/v1/admin.ts';
+} from '../../base/rpc/generated/varve/v1/admin.ts';
 import type {
   JobFilter,
   QueueChanges,

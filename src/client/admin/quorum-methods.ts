@@ -1,4 +1,4 @@
-import { adminMethods } from '../../rpc/api/services.ts';
+import { adminMethods } from '../../base/rpc/api/services.ts';
 import type { QuorumMember, QuorumMethods } from '../api/admin-quorum.ts';
 import { type AdminCalls, checkedNodeId } from './admin-calls.ts';
 

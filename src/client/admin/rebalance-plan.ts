@@ -1,7 +1,7 @@
-import type { TopicPartition } from '../../model/ids.ts';
-import { Balancer, type Planning } from '../../placement/balance.ts';
-import { exchangeReplicas } from '../../placement/exchange.ts';
-import { Layout, type Partition, type Site } from '../../placement/layout.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
+import { Balancer, type Planning } from '../../core/placement/balance.ts';
+import { exchangeReplicas } from '../../core/placement/exchange.ts';
+import { Layout, type Partition, type Site } from '../../core/placement/layout.ts';
 import type {
   BrokerLoad,
   PlannedMove,

@@ -1,6 +1,6 @@
-import { inSlices } from '../../env/in-slices.ts';
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import { nameList } from '../../model/name-list.ts';
+import { inSlices } from '../../base/env/in-slices.ts';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
+import { nameList } from '../../base/model/name-list.ts';
 import type { ClusterSurvey } from '../api/admin-cluster.ts';
 import type { RebalancePlan } from '../api/admin-replicas.ts';
 import type { CallOptions, ForceOption, Outcome, ValidateOption } from '../api/calls.ts';

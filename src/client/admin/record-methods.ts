@@ -1,6 +1,6 @@
-import { secondsMistake } from '../../codec/schedule-input.ts';
-import { adminMethods } from '../../rpc/api/services.ts';
-import type { OffsetAnswer } from '../../rpc/generated/varve/v1/admin.ts';
+import { secondsMistake } from '../../base/codec/schedule-input.ts';
+import { adminMethods } from '../../base/rpc/api/services.ts';
+import type { OffsetAnswer } from '../../base/rpc/generated/varve/v1/admin.ts';
 import type { OffsetSpec, RecordMethods } from '../api/admin-records.ts';
 import { MarkerWait } from '../consumer/marker-wait.ts';
 import { argumentError, VarveError } from '../errors.ts';

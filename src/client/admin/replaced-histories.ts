@@ -1,9 +1,9 @@
-import type { Warning } from '../../model/client-warnings.ts';
-import type { Advice } from '../../model/problems.ts';
-import { utcText } from '../../model/quantities.ts';
-import { snapshotTableOf } from '../../model/snapshot-table.ts';
-import { keyedKind } from '../../model/topic-kinds.ts';
-import type { DeletedTopicListing } from '../../rpc/generated/varve/v1/admin.ts';
+import type { Warning } from '../../base/model/client-warnings.ts';
+import type { Advice } from '../../base/model/problems.ts';
+import { utcText } from '../../base/model/quantities.ts';
+import { snapshotTableOf } from '../../base/model/snapshot-table.ts';
+import { keyedKind } from '../../base/model/topic-kinds.ts';
+import type { DeletedTopicListing } from '../../base/rpc/generated/varve/v1/admin.ts';
 
 type HistoryAdvice = Advice<string> & { readonly cause: Warning };
 

@@ -1,5 +1,5 @@
-import type { Warning } from '../../model/client-warnings.ts';
-import { COPY_CUTOVER, COPY_SOURCE, parseCutover, sourcesAmong } from '../../model/cutover.ts';
+import type { Warning } from '../../base/model/client-warnings.ts';
+import { COPY_CUTOVER, COPY_SOURCE, parseCutover, sourcesAmong } from '../../base/model/cutover.ts';
 import type { Admin } from '../api/admin.ts';
 import type { ResetOffset } from '../api/admin-groups.ts';
 import { BRIEFLY, orNothing } from './briefly.ts';

@@ -1,10 +1,10 @@
-import { partitionName } from '../../model/ids.ts';
-import { nameList } from '../../model/name-list.ts';
-import { adminMethods } from '../../rpc/api/services.ts';
+import { partitionName } from '../../base/model/ids.ts';
+import { nameList } from '../../base/model/name-list.ts';
+import { adminMethods } from '../../base/rpc/api/services.ts';
 import type {
   DescribeTiersResponse,
   VerifyTierResponse,
-} from '../../rpc/generated/varve/v1/admin.ts';
+} from '../../base/rpc/generated/varve/v1/admin.ts';
 import type { Admin } from '../api/admin.ts';
 import type { DamagedObject, TierMethods, TierStatus } from '../api/admin-tiers.ts';
 import { errorText } from '../error-text.ts';

@@ -1,6 +1,6 @@
-import { replicationFactorOf } from '../../model/replication-factor.ts';
-import { INHERITED_SETTINGS, snapshotTableOf } from '../../model/snapshot-table.ts';
-import { adminMethods } from '../../rpc/api/services.ts';
+import { replicationFactorOf } from '../../base/model/replication-factor.ts';
+import { INHERITED_SETTINGS, snapshotTableOf } from '../../base/model/snapshot-table.ts';
+import { adminMethods } from '../../base/rpc/api/services.ts';
 import type { Admin } from '../api/admin.ts';
 import type {
   CreatedTopic,

@@ -1,4 +1,4 @@
-import { partitionName } from '../../model/ids.ts';
+import { partitionName } from '../../base/model/ids.ts';
 import type { Admin } from '../api/admin.ts';
 import type { OpenTransaction, TransactionListing } from '../api/admin-transactions.ts';
 import type { CallOptions } from '../api/calls.ts';

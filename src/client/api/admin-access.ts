@@ -1,5 +1,5 @@
-import type { Acl, AclFilter, Operation } from '../../model/acl.ts';
-import type { Grant } from '../../model/grants.ts';
+import type { Acl, AclFilter, Operation } from '../../base/model/acl.ts';
+import type { Grant } from '../../base/model/grants.ts';
 import type { CallOptions, ForceOption } from './calls.ts';
 
 /** A change of rights that is only planned. */

@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../../model/ids.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
 import type { VarveError } from '../errors.ts';
 import type { EventChange } from './admin-cluster.ts';
 import type { CallOptions, Outcome, ValidateOption } from './calls.ts';

@@ -1,5 +1,5 @@
-import type { TopicPartition } from '../../model/ids.ts';
-import type { RecordHeader } from '../../records/record.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
+import type { RecordHeader } from '../../core/records/record.ts';
 import type { CallOptions, ForceOption, ValidateOption } from './calls.ts';
 import type { StartPosition, TopicChoice } from './consumer.ts';
 

@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../../model/ids.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
 import type { CallOptions, Outcome } from './calls.ts';
 
 /** The offset to look up, given like a consumer's start position. */

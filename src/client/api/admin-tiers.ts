@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../../model/ids.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
 import type { CallOptions } from './calls.ts';
 
 /** A partition whose old records move to the bucket, as its leader sees it. */

@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../../model/ids.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
 import type { VarveError } from '../errors.ts';
 import type { CallOptions } from './calls.ts';
 

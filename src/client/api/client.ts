@@ -1,4 +1,4 @@
-import type { Logger } from '../../telemetry/logger.ts';
+import type { Logger } from '../../base/telemetry/logger.ts';
 import type { Admin } from './admin.ts';
 import type { CloseOptions, Running } from './calls.ts';
 import type { Consumer, ConsumerOptions } from './consumer.ts';

@@ -1,4 +1,4 @@
-import type { RecordHeader } from '../../records/record.ts';
+import type { RecordHeader } from '../../core/records/record.ts';
 import type { CallOptions } from './calls.ts';
 import type { EventOptions, Version } from './keys.ts';
 import type { RecordPlace } from './records.ts';

@@ -1,4 +1,4 @@
-import type { UnfinishedJobs } from '../../model/unfinished-jobs.ts';
+import type { UnfinishedJobs } from '../../base/model/unfinished-jobs.ts';
 import type { CallOptions } from './calls.ts';
 import type { Entity, EntityDefinition, EntityOptions } from './entity.ts';
 import type { EventOptions, Expected, Version, Written } from './keys.ts';

@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../../model/ids.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
 import type { CloseOptions, Running } from './calls.ts';
 import type { ConsumerOptions, SeekTarget } from './consumer.ts';
 import type { ConsumedBatch, ConsumerRecord, RecordPlace } from './records.ts';

@@ -1,4 +1,4 @@
-import type { CompressionName } from '../../codec/compression.ts';
+import type { CompressionName } from '../../base/codec/compression.ts';
 import type { ProducerRecord, RecordMetadata } from './records.ts';
 import type { InputOf, Serialization } from './serialization.ts';
 

@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../../model/ids.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
 import type { CallOptions, CloseOptions, Running } from './calls.ts';
 import type { ConsumerRecord, RecordPlace } from './records.ts';
 import type { Checkpoint, ReplayOptions } from './replay.ts';

@@ -1,4 +1,4 @@
-import type { RecordHeader } from '../../records/record.ts';
+import type { RecordHeader } from '../../core/records/record.ts';
 
 /** For headers whose order counts, or whose names repeat. */
 export interface OutgoingHeader {

@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../../model/ids.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
 import type { Running } from './calls.ts';
 import type { ConsumerOptions, SeekTarget, StartPosition } from './consumer.ts';
 import type { ConsumerRecord } from './records.ts';

@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../../model/ids.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
 import type { ProducerOptions, SendOptions } from './producer.ts';
 import type { ProducerRecord, RecordMetadata } from './records.ts';
 import type { InputOf, Serialization } from './serialization.ts';

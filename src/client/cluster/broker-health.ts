@@ -1,4 +1,4 @@
-import type { Random } from '../../env/ports.ts';
+import type { Random } from '../../base/env/ports.ts';
 import { retryMs } from '../backoff.ts';
 import type { BrokerRoutes } from './broker-routes.ts';
 

@@ -1,15 +1,15 @@
-import type { Clock } from '../../env/ports.ts';
-import type { Warning } from '../../model/client-warnings.ts';
-import { formatAddress } from '../../rpc/address.ts';
-import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
-import { CheckedChannel, otherClusterText } from '../../rpc/identity.ts';
+import type { Clock } from '../../base/env/ports.ts';
+import type { Warning } from '../../base/model/client-warnings.ts';
+import { formatAddress } from '../../base/rpc/address.ts';
+import type { Broker } from '../../base/rpc/generated/varve/v1/admin.ts';
+import { CheckedChannel, otherClusterText } from '../../base/rpc/identity.ts';
 import {
   type Channel,
   type ConnectOptions,
   MAX_RESPONSE_BYTES,
   type TlsOptions,
   type Transport,
-} from '../../rpc/transport.ts';
+} from '../../base/rpc/transport.ts';
 import type { ClientLogger } from '../warnings.ts';
 import { BalancedChannel } from './balanced-channel.ts';
 import { DirectChannel, LOAD_BALANCED_ADVICE } from './direct-channel.ts';

@@ -1,6 +1,6 @@
-import type { TopicPartition } from '../../model/ids.ts';
-import { type Method, openStream, type TypedStream } from '../../rpc/method.ts';
-import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
+import { type Method, openStream, type TypedStream } from '../../base/rpc/method.ts';
+import { type Channel, RpcCode, type RpcStatus } from '../../base/rpc/transport.ts';
 import { errorOfStatus, type VarveError } from '../errors.ts';
 import { SilenceWatch } from './silence.ts';
 

@@ -1,6 +1,6 @@
-import type { Clock } from '../../env/ports.ts';
-import type { TopicPartition } from '../../model/ids.ts';
-import type { RpcStatus } from '../../rpc/transport.ts';
+import type { Clock } from '../../base/env/ports.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
+import type { RpcStatus } from '../../base/rpc/transport.ts';
 import type { VarveError } from '../errors.ts';
 import type { ClientLogger } from '../warnings.ts';
 import type { BrokerChannels } from './broker-channels.ts';

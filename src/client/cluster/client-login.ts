@@ -1,5 +1,5 @@
-import { MAX_CLIENT_ID } from '../../model/caller.ts';
-import type { CallHeaders, Channel, ConnectOptions, Transport } from '../../rpc/transport.ts';
+import { MAX_CLIENT_ID } from '../../base/model/caller.ts';
+import type { CallHeaders, Channel, ConnectOptions, Transport } from '../../base/rpc/transport.ts';
 import type { ClientAuth, ClientOptions } from '../api/client.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { argumentError } from '../errors.ts';

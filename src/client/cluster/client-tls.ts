@@ -1,7 +1,7 @@
-import type { Timers } from '../../env/ports.ts';
-import { Renewable } from '../../env/renewable.ts';
-import { checkRenewal } from '../../rpc/check-renewal.ts';
-import type { TlsOptions } from '../../rpc/transport.ts';
+import type { Timers } from '../../base/env/ports.ts';
+import { Renewable } from '../../base/env/renewable.ts';
+import { checkRenewal } from '../../base/rpc/check-renewal.ts';
+import type { TlsOptions } from '../../base/rpc/transport.ts';
 import type { ClientTls, ConnectOptions } from '../api/client.ts';
 import { argumentError } from '../errors.ts';
 import { onlyKnownIfAny } from '../options.ts';

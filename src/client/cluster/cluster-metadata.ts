@@ -1,7 +1,7 @@
-import { orAbort } from '../../env/abortable.ts';
-import type { TopicPartition } from '../../model/ids.ts';
-import { adminMethods } from '../../rpc/api/services.ts';
-import type { TopicDescription, TopicGrowth } from '../../rpc/generated/varve/v1/admin.ts';
+import { orAbort } from '../../base/env/abortable.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
+import { adminMethods } from '../../base/rpc/api/services.ts';
+import type { TopicDescription, TopicGrowth } from '../../base/rpc/generated/varve/v1/admin.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { asVarveError, closedError, errorOfMessage, VarveError } from '../errors.ts';
 import { every } from '../every.ts';

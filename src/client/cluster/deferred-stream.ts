@@ -4,7 +4,7 @@ import {
   RpcError,
   type RpcStatus,
   type StreamEvents,
-} from '../../rpc/transport.ts';
+} from '../../base/rpc/transport.ts';
 
 /** A stream that opens when a check has passed. Until then nothing leaves, and it counts as full. */
 export class DeferredStream implements MessageStream {

@@ -1,4 +1,4 @@
-import { closingWith } from '../../rpc/stream-owner.ts';
+import { closingWith } from '../../base/rpc/stream-owner.ts';
 import {
   type CallOptions,
   type Channel,
@@ -7,7 +7,7 @@ import {
   RpcError,
   type RpcStatus,
   type StreamEvents,
-} from '../../rpc/transport.ts';
+} from '../../base/rpc/transport.ts';
 
 export const LOAD_BALANCED_ADVICE =
   'behind a load balancer or a port-forward, give the option `loadBalanced` (--load-balanced)';

@@ -1,4 +1,4 @@
-import type { Timers } from '../../env/ports.ts';
+import type { Timers } from '../../base/env/ports.ts';
 import { every } from '../every.ts';
 import type { HostNode } from './broker-routes.ts';
 

@@ -1,8 +1,8 @@
-import { orAbort } from '../../env/abortable.ts';
-import type { Timer, Timers } from '../../env/ports.ts';
-import { LOWEST_LEVEL, METADATA_VERSION } from '../../model/features.ts';
-import { isOutcome, isRetriable } from '../../rpc/error-message.ts';
-import type { GetCapabilitiesResponse } from '../../rpc/generated/varve/v1/admin.ts';
+import { orAbort } from '../../base/env/abortable.ts';
+import type { Timer, Timers } from '../../base/env/ports.ts';
+import { LOWEST_LEVEL, METADATA_VERSION } from '../../base/model/features.ts';
+import { isOutcome, isRetriable } from '../../base/rpc/error-message.ts';
+import type { GetCapabilitiesResponse } from '../../base/rpc/generated/varve/v1/admin.ts';
 import { errorOfCall, VarveError } from '../errors.ts';
 
 /** How long the first response waits for those of addresses that hang. */

@@ -1,5 +1,5 @@
-import type { TopicPartition } from '../../model/ids.ts';
-import type { Method } from '../../rpc/method.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
+import type { Method } from '../../base/rpc/method.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { orError, VarveError } from '../errors.ts';
 import { Retry } from '../retry.ts';

@@ -1,4 +1,4 @@
-import type { Random } from '../../env/ports.ts';
+import type { Random } from '../../base/env/ports.ts';
 import { retryMs } from '../backoff.ts';
 import { VarveError } from '../errors.ts';
 import { UnknownWait } from '../retry.ts';

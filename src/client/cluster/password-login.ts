@@ -1,8 +1,8 @@
-import { Renewable } from '../../env/renewable.ts';
-import { Errors } from '../../model/errors.ts';
-import { rpcStatusOfError } from '../../rpc/error-message.ts';
-import { closingWith } from '../../rpc/stream-owner.ts';
-import { type Channel, RpcError, type RpcStatus } from '../../rpc/transport.ts';
+import { Renewable } from '../../base/env/renewable.ts';
+import { Errors } from '../../base/model/errors.ts';
+import { rpcStatusOfError } from '../../base/rpc/error-message.ts';
+import { closingWith } from '../../base/rpc/stream-owner.ts';
+import { type Channel, RpcError, type RpcStatus } from '../../base/rpc/transport.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { ClientLogger } from '../warnings.ts';
 

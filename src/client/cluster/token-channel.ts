@@ -1,8 +1,8 @@
-import { orAbort } from '../../env/abortable.ts';
-import { Errors } from '../../model/errors.ts';
-import { adminMethods } from '../../rpc/api/services.ts';
-import { rpcStatusOfError } from '../../rpc/error-message.ts';
-import { call } from '../../rpc/method.ts';
+import { orAbort } from '../../base/env/abortable.ts';
+import { Errors } from '../../base/model/errors.ts';
+import { adminMethods } from '../../base/rpc/api/services.ts';
+import { rpcStatusOfError } from '../../base/rpc/error-message.ts';
+import { call } from '../../base/rpc/method.ts';
 import {
   type CallOptions,
   type Channel,
@@ -11,7 +11,7 @@ import {
   RpcError,
   type RpcStatus,
   type StreamEvents,
-} from '../../rpc/transport.ts';
+} from '../../base/rpc/transport.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { Retry } from '../retry.ts';
 import { type Token, type TokenSource, tokenFailure } from './token-source.ts';

@@ -1,8 +1,8 @@
-import type { Timer } from '../../env/ports.ts';
-import { unskippedMs } from '../../env/test-time.ts';
-import { Errors } from '../../model/errors.ts';
-import { rpcStatusOfError } from '../../rpc/error-message.ts';
-import { RpcError } from '../../rpc/transport.ts';
+import type { Timer } from '../../base/env/ports.ts';
+import { unskippedMs } from '../../base/env/test-time.ts';
+import { Errors } from '../../base/model/errors.ts';
+import { rpcStatusOfError } from '../../base/rpc/error-message.ts';
+import { RpcError } from '../../base/rpc/transport.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { errorOfCall } from '../errors.ts';
 import type { ClientLogger } from '../warnings.ts';

@@ -1,4 +1,4 @@
-import { beginsAppend } from '../../records/append-id.ts';
+import { beginsAppend } from '../../core/records/append-id.ts';
 import type { ConsumedBatch, ConsumerRecord } from '../api/records.ts';
 import { type BatchSource, RecordPuller } from './consumer-pullers.ts';
 import type { FetchedBatch } from './lane.ts';

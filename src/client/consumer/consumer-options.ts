@@ -1,5 +1,5 @@
-import { secondsMistake } from '../../codec/schedule-input.ts';
-import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
+import { secondsMistake } from '../../base/codec/schedule-input.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../../core/records/record-times.ts';
 import type { ConsumerOptions, StartPosition, TopicChoice } from '../api/consumer.ts';
 import type { Serialization } from '../api/serialization.ts';
 import { argumentError } from '../errors.ts';

@@ -1,4 +1,4 @@
-import type { RecordCursor } from '../../records/record-cursor.ts';
+import type { RecordCursor } from '../../core/records/record-cursor.ts';
 import type { ConsumedBatch, ConsumerRecord } from '../api/records.ts';
 import type { FetchedBatch } from './lane.ts';
 import type { PartitionReader } from './partition-reader.ts';

@@ -1,6 +1,6 @@
-import { delay, orAbort } from '../../env/abortable.ts';
-import { movedText } from '../../model/cutover.ts';
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { delay, orAbort } from '../../base/env/abortable.ts';
+import { movedText } from '../../base/model/cutover.ts';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
 import type { CloseOptions } from '../api/calls.ts';
 import type * as api from '../api/consumer.ts';
 import type { ConsumerOptions, SeekTarget, StartPosition } from '../api/consumer.ts';

@@ -1,6 +1,6 @@
-import type { Backoff } from '../../env/backoff.ts';
-import type { Warning } from '../../model/client-warnings.ts';
-import { onceEvery } from '../../telemetry/once-every.ts';
+import type { Backoff } from '../../base/env/backoff.ts';
+import type { Warning } from '../../base/model/client-warnings.ts';
+import { onceEvery } from '../../base/telemetry/once-every.ts';
 import type { RecordPlace } from '../api/records.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { milliseconds } from '../options.ts';

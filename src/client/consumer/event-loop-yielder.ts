@@ -1,4 +1,4 @@
-import type { Clock, Timers } from '../../env/ports.ts';
+import type { Clock, Timers } from '../../base/env/ports.ts';
 
 /** How long readers may keep the event loop. Timers then run at least every second slice. */
 const SLICE_MS = 10;

@@ -1,5 +1,5 @@
-import { reserveShareOf } from '../../model/reserve-share.ts';
-import type { BatchView } from '../../records/batch-view.ts';
+import { reserveShareOf } from '../../base/model/reserve-share.ts';
+import type { BatchView } from '../../core/records/batch-view.ts';
 import {
   corruption,
   decompressedBytesOf,

@@ -1,5 +1,5 @@
-import type { Timers } from '../../env/ports.ts';
-import type { FetchWindowUpdate } from '../../rpc/generated/varve/v1/log.codec.ts';
+import type { Timers } from '../../base/env/ports.ts';
+import type { FetchWindowUpdate } from '../../base/rpc/generated/varve/v1/log.codec.ts';
 import { onceATurn } from '../once-a-turn.ts';
 import type { FetchBuffer } from './fetch-buffer.ts';
 import type { FetchConnection } from './fetch-connection.ts';

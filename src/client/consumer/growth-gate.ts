@@ -1,5 +1,5 @@
-import { backoffMs } from '../../env/backoff.ts';
-import type { Timer } from '../../env/ports.ts';
+import { backoffMs } from '../../base/env/backoff.ts';
+import type { Timer } from '../../base/env/ports.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
 import type { ClientLogger } from '../warnings.ts';

@@ -1,6 +1,6 @@
-import { CorruptError } from '../../codec/reader.ts';
-import { BatchView, batchSizeAt } from '../../records/batch-view.ts';
-import type { RecordCursor } from '../../records/record-cursor.ts';
+import { CorruptError } from '../../base/codec/reader.ts';
+import { BatchView, batchSizeAt } from '../../core/records/batch-view.ts';
+import type { RecordCursor } from '../../core/records/record-cursor.ts';
 import { VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
 import type { PartitionReader } from './partition-reader.ts';

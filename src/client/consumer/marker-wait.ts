@@ -1,5 +1,5 @@
-import { partitionName } from '../../model/ids.ts';
-import type { OffsetAnswer } from '../../rpc/generated/varve/v1/admin.ts';
+import { partitionName } from '../../base/model/ids.ts';
+import type { OffsetAnswer } from '../../base/rpc/generated/varve/v1/admin.ts';
 import type { Waited } from '../cluster/leader-calls.ts';
 
 /** Markers take milliseconds. A transaction that takes longer than this counts as open. */

@@ -1,6 +1,6 @@
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import { adminMethods } from '../../rpc/api/services.ts';
-import type { OffsetAnswer, OffsetQuery } from '../../rpc/generated/varve/v1/admin.ts';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
+import { adminMethods } from '../../base/rpc/api/services.ts';
+import type { OffsetAnswer, OffsetQuery } from '../../base/rpc/generated/varve/v1/admin.ts';
 import type { StartPosition } from '../api/consumer.ts';
 import { type ClusterMetadata, isUnknownTopic } from '../cluster/cluster-metadata.ts';
 import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';

@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../../model/ids.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
 import type { FetchConnection } from './fetch-connection.ts';
 
 /** Where a partition is being read. */

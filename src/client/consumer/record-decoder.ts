@@ -1,6 +1,6 @@
-import type { BatchView } from '../../records/batch-view.ts';
-import { isEraseMarker } from '../../records/erase-marker.ts';
-import { RecordCursor } from '../../records/record-cursor.ts';
+import type { BatchView } from '../../core/records/batch-view.ts';
+import { isEraseMarker } from '../../core/records/erase-marker.ts';
+import { RecordCursor } from '../../core/records/record-cursor.ts';
 import type { OnUnreadable } from '../api/consumer.ts';
 import type { ConsumerRecord } from '../api/records.ts';
 import type { Serialization } from '../api/serialization.ts';

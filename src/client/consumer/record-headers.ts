@@ -1,4 +1,4 @@
-import type { RecordHeader } from '../../records/record.ts';
+import type { RecordHeader } from '../../core/records/record.ts';
 import type { RecordPlace } from '../api/records.ts';
 import { argumentError } from '../errors.ts';
 

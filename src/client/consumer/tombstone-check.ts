@@ -1,5 +1,5 @@
-import { partitionName } from '../../model/ids.ts';
-import type { FetchedPartition } from '../../rpc/generated/varve/v1/log.codec.ts';
+import { partitionName } from '../../base/model/ids.ts';
+import type { FetchedPartition } from '../../base/rpc/generated/varve/v1/log.codec.ts';
 import { VarveError } from '../errors.ts';
 import type { PartitionReader } from './partition-reader.ts';
 

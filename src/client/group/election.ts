@@ -1,7 +1,7 @@
-import { murmur2 } from '../../codec/murmur2.ts';
-import { orAbort } from '../../env/abortable.ts';
-import type { Timer } from '../../env/ports.ts';
-import type { AssignedPartition, OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
+import { murmur2 } from '../../base/codec/murmur2.ts';
+import { orAbort } from '../../base/env/abortable.ts';
+import type { Timer } from '../../base/env/ports.ts';
+import type { AssignedPartition, OffsetCommit } from '../../base/rpc/generated/varve/v1/group.ts';
 import type { Admin } from '../api/admin.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { GroupSession, type GroupSessionDeps } from './group-session.ts';

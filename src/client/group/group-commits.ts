@@ -1,4 +1,4 @@
-import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
+import type { OffsetCommit } from '../../base/rpc/generated/varve/v1/group.ts';
 import { VarveError } from '../errors.ts';
 import { MAX_METADATA_BYTES, type StoredOffset, toStored, withSeenTo } from './group-offset.ts';
 import type { HeldPartition } from './held-partition.ts';

@@ -1,4 +1,4 @@
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
 import type { SeekTarget } from '../api/consumer.ts';
 import type * as api from '../api/group.ts';
 import type { GroupConsumerOptions, Handler, RunOptions } from '../api/group.ts';

@@ -1,9 +1,9 @@
-import { type AsyncScope, currentScopes, runInScope } from '../../env/async-scopes.ts';
-import type { Timer } from '../../env/ports.ts';
-import type { Warning } from '../../model/client-warnings.ts';
-import type { TopicPartition } from '../../model/ids.ts';
-import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
-import type { FetchedPartition } from '../../rpc/generated/varve/v1/log.codec.ts';
+import { type AsyncScope, currentScopes, runInScope } from '../../base/env/async-scopes.ts';
+import type { Timer } from '../../base/env/ports.ts';
+import type { Warning } from '../../base/model/client-warnings.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
+import type { AssignedPartition } from '../../base/rpc/generated/varve/v1/group.ts';
+import type { FetchedPartition } from '../../base/rpc/generated/varve/v1/log.codec.ts';
 import type { GroupConsumerOptions } from '../api/group.ts';
 import type { Serialization } from '../api/serialization.ts';
 import type { ClientEnv } from '../client-env.ts';

@@ -1,4 +1,4 @@
-import { type AsyncScope, enterScope } from '../../env/async-scopes.ts';
+import { type AsyncScope, enterScope } from '../../base/env/async-scopes.ts';
 import type { ConsumedBatch } from '../api/records.ts';
 import type { AnyRecord } from '../client-env.ts';
 import type { BatchSource } from '../consumer/consumer-pullers.ts';

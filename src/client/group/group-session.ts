@@ -1,8 +1,8 @@
-import { delay } from '../../env/abortable.ts';
-import { randomId } from '../../env/random-id.ts';
-import { Errors, type ProtocolError } from '../../model/errors.ts';
-import { groupMethods } from '../../rpc/api/services.ts';
-import { errorOfRpcStatus } from '../../rpc/error-message.ts';
+import { delay } from '../../base/env/abortable.ts';
+import { randomId } from '../../base/env/random-id.ts';
+import { Errors, type ProtocolError } from '../../base/model/errors.ts';
+import { groupMethods } from '../../base/rpc/api/services.ts';
+import { errorOfRpcStatus } from '../../base/rpc/error-message.ts';
 import type {
   AssignedPartition,
   CommittedOffset,
@@ -10,8 +10,8 @@ import type {
   JoinResponse,
   OffsetCommit,
   OwnedPartition,
-} from '../../rpc/generated/varve/v1/group.ts';
-import type { RpcStatus } from '../../rpc/transport.ts';
+} from '../../base/rpc/generated/varve/v1/group.ts';
+import type { RpcStatus } from '../../base/rpc/transport.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { BrokerStream, type StreamLink } from '../cluster/broker-stream.ts';

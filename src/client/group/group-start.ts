@@ -1,6 +1,6 @@
 import { types } from 'node:util';
-import type { TopicPartition } from '../../model/ids.ts';
-import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
+import type { AssignedPartition } from '../../base/rpc/generated/varve/v1/group.ts';
 import { outcomesOf } from '../admin/failed-items.ts';
 import type { Admin } from '../api/admin.ts';
 import type { StartPosition } from '../api/consumer.ts';

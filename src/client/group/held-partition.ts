@@ -1,4 +1,4 @@
-import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
+import type { AssignedPartition } from '../../base/rpc/generated/varve/v1/group.ts';
 import { type BatchRange, PartitionReader } from '../consumer/partition-reader.ts';
 import {
   fromStored,

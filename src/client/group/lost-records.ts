@@ -1,4 +1,4 @@
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
 import { BRIEFLY, orNothing } from '../admin/briefly.ts';
 import type { Admin } from '../api/admin.ts';
 import type { CallOptions } from '../api/calls.ts';

@@ -1,5 +1,5 @@
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import type { AssignedPartition, OwnedPartition } from '../../rpc/generated/varve/v1/group.ts';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
+import type { AssignedPartition, OwnedPartition } from '../../base/rpc/generated/varve/v1/group.ts';
 import { ReaderTable } from '../consumer/partition-reader.ts';
 import { HeldPartition, type HeldRules, type Work } from './held-partition.ts';
 

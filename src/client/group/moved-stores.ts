@@ -1,4 +1,4 @@
-import { movedText } from '../../model/cutover.ts';
+import { movedText } from '../../base/model/cutover.ts';
 import { orNothing } from '../admin/briefly.ts';
 import { VarveError } from '../errors.ts';
 import type { GroupDeps } from './group-start.ts';

@@ -1,5 +1,5 @@
-import { nameList } from '../../model/name-list.ts';
-import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
+import { nameList } from '../../base/model/name-list.ts';
+import type { PartitionDescription } from '../../base/rpc/generated/varve/v1/admin.ts';
 import type { ClusterSurvey, SurveyedBroker } from '../api/admin-cluster.ts';
 
 // What the command line and the console make of a survey. Pure.

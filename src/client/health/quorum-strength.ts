@@ -1,4 +1,4 @@
-import { nodesText, type Problem, problem } from '../../model/problems.ts';
+import { nodesText, type Problem, problem } from '../../base/model/problems.ts';
 import type { ClusterSurvey } from '../api/admin-cluster.ts';
 import { type Remedies, returnSteps } from './running-nodes.ts';
 

@@ -1,4 +1,4 @@
-import { type Action, type Problem, stepText } from '../../model/problems.ts';
+import { type Action, type Problem, stepText } from '../../base/model/problems.ts';
 
 /** What helps each node that runs, but is kept out of the cluster. Starting it would not. */
 export type Remedies = ReadonlyMap<number, Action['kind']>;

@@ -1,7 +1,7 @@
-import type { Ailment } from '../../model/ailments.ts';
-import { upgradeAdvice } from '../../model/features.ts';
-import { partitionName } from '../../model/ids.ts';
-import { nameList } from '../../model/name-list.ts';
+import type { Ailment } from '../../base/model/ailments.ts';
+import { upgradeAdvice } from '../../base/model/features.ts';
+import { partitionName } from '../../base/model/ids.ts';
+import { nameList } from '../../base/model/name-list.ts';
 import {
   nodesText,
   type Problem,
@@ -10,8 +10,8 @@ import {
   severities,
   sickIdsOf,
   start,
-} from '../../model/problems.ts';
-import { spanText } from '../../model/quantities.ts';
+} from '../../base/model/problems.ts';
+import { spanText } from '../../base/model/quantities.ts';
 import { historyAdvice } from '../admin/replaced-histories.ts';
 import type { OldestTransaction } from '../admin/transaction-scan.ts';
 import { type AilingPartition, type HealthFacts, summedUp } from './facts.ts';

@@ -1,5 +1,5 @@
-import { partitionName } from '../../model/ids.ts';
-import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
+import { partitionName } from '../../base/model/ids.ts';
+import type { PartitionDescription } from '../../base/rpc/generated/varve/v1/admin.ts';
 import { BRIEFLY, orNothing } from '../admin/briefly.ts';
 import { topicPages } from '../admin/topic-pages.ts';
 import type { Admin } from '../api/admin.ts';

@@ -1,5 +1,5 @@
-import { nextTurn } from '../../env/abortable.ts';
-import type { KeyAppend, KeyAppended } from '../../rpc/generated/varve/v1/key.ts';
+import { nextTurn } from '../../base/env/abortable.ts';
+import type { KeyAppend, KeyAppended } from '../../base/rpc/generated/varve/v1/key.ts';
 import { Chain, type Link } from '../chain.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';

@@ -1,5 +1,5 @@
-import { orAbort } from '../../env/abortable.ts';
-import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
+import { orAbort } from '../../base/env/abortable.ts';
+import type { KeyRecord } from '../../base/rpc/generated/varve/v1/key.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { EntityDefinition } from '../api/entity.ts';
 import type { Version } from '../api/keys.ts';

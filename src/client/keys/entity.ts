@@ -1,4 +1,4 @@
-import { type Backoff, backoffMs } from '../../env/backoff.ts';
+import { type Backoff, backoffMs } from '../../base/env/backoff.ts';
 import type * as api from '../api/entity.ts';
 import type { CommandResult, Decide, EntityState } from '../api/entity.ts';
 import type { EventOptions } from '../api/keys.ts';

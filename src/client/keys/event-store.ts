@@ -1,4 +1,4 @@
-import type { Warning } from '../../model/client-warnings.ts';
+import type { Warning } from '../../base/model/client-warnings.ts';
 import type { EntityDefinition } from '../api/entity.ts';
 import type * as api from '../api/event-store.ts';
 import type {

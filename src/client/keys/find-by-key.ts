@@ -1,6 +1,6 @@
-import { partitionForKey } from '../../codec/murmur2.ts';
-import { forEachLimited } from '../../env/concurrency.ts';
-import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
+import { partitionForKey } from '../../base/codec/murmur2.ts';
+import { forEachLimited } from '../../base/env/concurrency.ts';
+import type { KeyRecord } from '../../base/rpc/generated/varve/v1/key.ts';
 import type { FindOptions } from '../api/keys.ts';
 import type { ConsumerRecord } from '../api/records.ts';
 import type { Serialization } from '../api/serialization.ts';

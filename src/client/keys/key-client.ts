@@ -1,5 +1,5 @@
-import { orAbort } from '../../env/abortable.ts';
-import type { Warning } from '../../model/client-warnings.ts';
+import { orAbort } from '../../base/env/abortable.ts';
+import type { Warning } from '../../base/model/client-warnings.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { ClusterDeps } from '../cluster/broker-streams.ts';

@@ -1,5 +1,5 @@
-import type { RecordHeader } from '../../records/record.ts';
-import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
+import type { KeyRecord } from '../../base/rpc/generated/varve/v1/key.ts';
+import type { RecordHeader } from '../../core/records/record.ts';
 import type { EventHeaders, KeyedOptions } from '../api/keys.ts';
 import type { Serialization } from '../api/serialization.ts';
 import { argumentError, VarveError } from '../errors.ts';

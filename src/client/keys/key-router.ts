@@ -1,6 +1,6 @@
-import type { Timer } from '../../env/ports.ts';
-import { KEYS_MOVED } from '../../model/errors.ts';
-import { partitionName } from '../../model/ids.ts';
+import type { Timer } from '../../base/env/ports.ts';
+import { KEYS_MOVED } from '../../base/model/errors.ts';
+import { partitionName } from '../../base/model/ids.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { BrokerStreams, type ClusterDeps } from '../cluster/broker-streams.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';

@@ -1,12 +1,12 @@
-import { keyMethods } from '../../rpc/api/key-service.ts';
-import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
+import { keyMethods } from '../../base/rpc/api/key-service.ts';
+import type { Error as ErrorMessage } from '../../base/rpc/generated/varve/v1/error.ts';
 import type {
   KeyAppend,
   KeyAppended,
   KeyRead,
   KeyRecords,
-} from '../../rpc/generated/varve/v1/key.ts';
-import type { Method } from '../../rpc/method.ts';
+} from '../../base/rpc/generated/varve/v1/key.ts';
+import type { Method } from '../../base/rpc/method.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { BrokerStream, type StreamLink, SUSPECT_MS } from '../cluster/broker-stream.ts';
 import { IDLE_WATCH_MS, REQUEST_WATCH_MS } from '../cluster/fence-watch.ts';

@@ -1,6 +1,6 @@
-import { partitionForKey } from '../../codec/murmur2.ts';
-import { beginsAppend } from '../../records/append-id.ts';
-import type { KeyRead, KeyRecord, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
+import { partitionForKey } from '../../base/codec/murmur2.ts';
+import type { KeyRead, KeyRecord, KeyRecords } from '../../base/rpc/generated/varve/v1/key.ts';
+import { beginsAppend } from '../../core/records/append-id.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';

@@ -1,4 +1,4 @@
-import { secondsMistake } from '../../codec/schedule-input.ts';
+import { secondsMistake } from '../../base/codec/schedule-input.ts';
 import type { LoadOptions } from '../api/entity.ts';
 import type { Version } from '../api/keys.ts';
 import type { Deadline } from '../deadline.ts';

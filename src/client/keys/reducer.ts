@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { partitionName } from '../../model/ids.ts';
-import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
+import { partitionName } from '../../base/model/ids.ts';
+import type { KeyRecord } from '../../base/rpc/generated/varve/v1/key.ts';
 import type { EntityDefinition, EventContext, StateOptions } from '../api/entity.ts';
 import type { Version } from '../api/keys.ts';
 import { appliedState } from '../applied-state.ts';

@@ -1,9 +1,9 @@
 import { inspect } from 'node:util';
-import { murmur2 } from '../../codec/murmur2.ts';
-import type { Warning } from '../../model/client-warnings.ts';
-import { EMPTY_SNAPSHOT, snapshotTableOf } from '../../model/snapshot-table.ts';
-import { adminMethods } from '../../rpc/api/services.ts';
-import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
+import { murmur2 } from '../../base/codec/murmur2.ts';
+import type { Warning } from '../../base/model/client-warnings.ts';
+import { EMPTY_SNAPSHOT, snapshotTableOf } from '../../base/model/snapshot-table.ts';
+import { adminMethods } from '../../base/rpc/api/services.ts';
+import type { KeyRecord } from '../../base/rpc/generated/varve/v1/key.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { SnapshotOptions } from '../api/entity.ts';
 import { ATTEMPT_TIMEOUT_MS } from '../cluster/broker-channels.ts';

@@ -1,4 +1,4 @@
-import { orAbort } from '../../env/abortable.ts';
+import { orAbort } from '../../base/env/abortable.ts';
 import type { CallOptions, CloseOptions } from '../api/calls.ts';
 import type { ProjectionOptions } from '../api/projection.ts';
 import type { ConsumerRecord, RecordPlace } from '../api/records.ts';

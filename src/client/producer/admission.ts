@@ -1,4 +1,4 @@
-import type { NewRecord } from '../../records/record.ts';
+import type { NewRecord } from '../../core/records/record.ts';
 import type { VarveError } from '../errors.ts';
 import type { ProducerBatch } from './producer-batch.ts';
 import type { RecordAccumulator, TopicQueues } from './record-accumulator.ts';

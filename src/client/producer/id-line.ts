@@ -1,4 +1,4 @@
-import type { KeyAppended } from '../../rpc/generated/varve/v1/key.ts';
+import type { KeyAppended } from '../../base/rpc/generated/varve/v1/key.ts';
 import type { RecordMetadata } from '../api/records.ts';
 import { VarveError } from '../errors.ts';
 import { AppendList, type AppendListDeps, type ListedAppend } from '../keys/append-list.ts';

@@ -1,5 +1,5 @@
-import type { NewRecord } from '../../records/record.ts';
-import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
+import type { ScheduleEntry } from '../../base/rpc/generated/varve/v1/schedule.ts';
+import type { NewRecord } from '../../core/records/record.ts';
 import type { Scheduled } from '../api/producer.ts';
 import type { RecordMetadata } from '../api/records.ts';
 import type { ClientEnv } from '../client-env.ts';

@@ -1,4 +1,4 @@
-import type { NewRecord } from '../../records/record.ts';
+import type { NewRecord } from '../../core/records/record.ts';
 import { VarveError } from '../errors.ts';
 import type { Admission, Applicant } from './admission.ts';
 import { type DeduplicatedRecord, keyNameOf } from './deduplicated-record.ts';

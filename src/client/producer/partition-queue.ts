@@ -1,5 +1,5 @@
-import { assert } from '../../model/assert.ts';
-import { KEYS_MOVED } from '../../model/errors.ts';
+import { assert } from '../../base/model/assert.ts';
+import { KEYS_MOVED } from '../../base/model/errors.ts';
 import { VarveError } from '../errors.ts';
 import type { ProduceReaction } from './produce-reactions.ts';
 import {

@@ -1,6 +1,6 @@
 import zlib from 'node:zlib';
-import { legacyMurmur2, partitionForKey as partitionForBytes } from '../../codec/murmur2.ts';
-import type { Random } from '../../env/ports.ts';
+import { legacyMurmur2, partitionForKey as partitionForBytes } from '../../base/codec/murmur2.ts';
+import type { Random } from '../../base/env/ports.ts';
 import type { Partitioner, PartitionerName } from '../api/producer.ts';
 import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { argumentError, type VarveError } from '../errors.ts';

@@ -1,13 +1,13 @@
-import type { TopicPartition } from '../../model/ids.ts';
-import { produceMethod } from '../../rpc/api/log-service.ts';
-import { Credit } from '../../rpc/credit.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
+import { produceMethod } from '../../base/rpc/api/log-service.ts';
+import { Credit } from '../../base/rpc/credit.ts';
 import type {
   Acks,
   ProducedPartition,
   ProduceRequest,
   ProduceResponse,
-} from '../../rpc/generated/varve/v1/log.codec.ts';
-import { RpcCode } from '../../rpc/transport.ts';
+} from '../../base/rpc/generated/varve/v1/log.codec.ts';
+import { RpcCode } from '../../base/rpc/transport.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { BrokerStream, type StreamLink } from '../cluster/broker-stream.ts';
 import { REQUEST_WATCH_MS } from '../cluster/fence-watch.ts';

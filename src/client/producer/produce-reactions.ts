@@ -1,5 +1,5 @@
-import { type ErrorName, Errors } from '../../model/errors.ts';
-import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
+import { type ErrorName, Errors } from '../../base/model/errors.ts';
+import type { Error as ErrorMessage } from '../../base/rpc/generated/varve/v1/error.ts';
 
 /**
  * What a producer does with a batch that was refused:

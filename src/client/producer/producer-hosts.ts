@@ -1,4 +1,4 @@
-import type { Clock } from '../../env/ports.ts';
+import type { Clock } from '../../base/env/ports.ts';
 import type { ClientLogger } from '../warnings.ts';
 import type { ProducerHost } from './outbox.ts';
 

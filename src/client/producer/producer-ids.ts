@@ -1,6 +1,6 @@
-import type { Clock, Random } from '../../env/ports.ts';
-import { producerId } from '../../model/ids.ts';
-import { adminMethods } from '../../rpc/api/services.ts';
+import type { Clock, Random } from '../../base/env/ports.ts';
+import { producerId } from '../../base/model/ids.ts';
+import { adminMethods } from '../../base/rpc/api/services.ts';
 import { retryMs } from '../backoff.ts';
 import { ATTEMPT_TIMEOUT_MS, type BrokerChannels } from '../cluster/broker-channels.ts';
 import { REFUSAL_MS } from '../cluster/cluster-metadata.ts';

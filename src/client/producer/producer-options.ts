@@ -1,5 +1,5 @@
-import { Compression, type CompressionName } from '../../codec/compression.ts';
-import { Acks } from '../../rpc/generated/varve/v1/log.codec.ts';
+import { Compression, type CompressionName } from '../../base/codec/compression.ts';
+import { Acks } from '../../base/rpc/generated/varve/v1/log.codec.ts';
 import type { ProducerOptions } from '../api/producer.ts';
 import type { Serialization } from '../api/serialization.ts';
 import { argumentError } from '../errors.ts';

@@ -1,6 +1,6 @@
-import { orAbort } from '../../env/abortable.ts';
-import type { Clock } from '../../env/ports.ts';
-import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
+import { orAbort } from '../../base/env/abortable.ts';
+import type { Clock } from '../../base/env/ports.ts';
+import type { ScheduleEntry } from '../../base/rpc/generated/varve/v1/schedule.ts';
 import type * as api from '../api/producer.ts';
 import type {
   ProducerOptions,

@@ -1,7 +1,7 @@
-import { type Compression, canCompress, codecOfTopic } from '../../codec/compression.ts';
-import type { Clock, Random } from '../../env/ports.ts';
-import { ERASE_HEADER } from '../../records/erase-marker.ts';
-import type { NewRecord } from '../../records/record.ts';
+import { type Compression, canCompress, codecOfTopic } from '../../base/codec/compression.ts';
+import type { Clock, Random } from '../../base/env/ports.ts';
+import { ERASE_HEADER } from '../../core/records/erase-marker.ts';
+import type { NewRecord } from '../../core/records/record.ts';
 import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { BatchMemory } from './batch-memory.ts';
 import { PartitionQueue, type PartitionQueueSettings } from './partition-queue.ts';

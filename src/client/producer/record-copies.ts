@@ -1,4 +1,4 @@
-import type { RecordHeader } from '../../records/record.ts';
+import type { RecordHeader } from '../../core/records/record.ts';
 
 /** A smaller value is copied without a look for an earlier copy. */
 const SHARED_FROM_BYTES = 1024;

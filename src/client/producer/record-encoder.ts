@@ -1,4 +1,4 @@
-import type { NewRecord, RecordHeader } from '../../records/record.ts';
+import type { NewRecord, RecordHeader } from '../../core/records/record.ts';
 import type { ProducerOptions } from '../api/producer.ts';
 import type { OutgoingHeader, ProducerRecord } from '../api/records.ts';
 import type { Serialization } from '../api/serialization.ts';

@@ -1,13 +1,13 @@
 import { types } from 'node:util';
-import { secondsMistake } from '../../codec/schedule-input.ts';
-import type { NewRecord } from '../../records/record.ts';
+import { secondsMistake } from '../../base/codec/schedule-input.ts';
 import {
   MAX_ID_BYTES,
   MAX_SCHEDULE_MS,
   MIN_EVERY_MS,
   repeatDelayMs,
-} from '../../rpc/api/schedule-service.ts';
-import type { Repeat, ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
+} from '../../base/rpc/api/schedule-service.ts';
+import type { Repeat, ScheduleEntry } from '../../base/rpc/generated/varve/v1/schedule.ts';
+import type { NewRecord } from '../../core/records/record.ts';
 import type { RepeatingRecord, Scheduled, ScheduledRecord } from '../api/producer.ts';
 import type { ProducerRecord } from '../api/records.ts';
 import { argumentError } from '../errors.ts';

@@ -1,5 +1,5 @@
-import { Alarm } from '../../env/alarm.ts';
-import type { ProducedPartition } from '../../rpc/generated/varve/v1/log.codec.ts';
+import { Alarm } from '../../base/env/alarm.ts';
+import type { ProducedPartition } from '../../base/rpc/generated/varve/v1/log.codec.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { BrokerStreams, type ClusterDeps, type NoStream } from '../cluster/broker-streams.ts';

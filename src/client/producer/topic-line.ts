@@ -1,5 +1,5 @@
-import type { NewRecord } from '../../records/record.ts';
-import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
+import type { ScheduleEntry } from '../../base/rpc/generated/varve/v1/schedule.ts';
+import type { NewRecord } from '../../core/records/record.ts';
 import type { RecordMetadata } from '../api/records.ts';
 import { isUnknownTopic, type TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { VarveError } from '../errors.ts';

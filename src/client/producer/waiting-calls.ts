@@ -1,4 +1,4 @@
-import type { Env, Timer } from '../../env/ports.ts';
+import type { Env, Timer } from '../../base/env/ports.ts';
 import { type Abortable, unwatchAbort, watchAbort } from '../abort-watch.ts';
 import { Chain, type Link } from '../chain.ts';
 import { VarveError } from '../errors.ts';

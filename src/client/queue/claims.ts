@@ -1,9 +1,12 @@
-import type { Clock } from '../../env/ports.ts';
-import { partitionName } from '../../model/ids.ts';
-import { MAX_CLAIMS } from '../../rpc/api/message-limits.ts';
-import { longestClaimMs } from '../../rpc/api/queue-service.ts';
-import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
-import { AcknowledgeType, type PartitionClaims } from '../../rpc/generated/varve/v1/queue.codec.ts';
+import type { Clock } from '../../base/env/ports.ts';
+import { partitionName } from '../../base/model/ids.ts';
+import { MAX_CLAIMS } from '../../base/rpc/api/message-limits.ts';
+import { longestClaimMs } from '../../base/rpc/api/queue-service.ts';
+import type { Queue } from '../../base/rpc/generated/varve/v1/admin.ts';
+import {
+  AcknowledgeType,
+  type PartitionClaims,
+} from '../../base/rpc/generated/varve/v1/queue.codec.ts';
 import type { Delivery } from './delivery.ts';
 
 interface ClaimEvents {

@@ -1,6 +1,6 @@
-import type { Clock } from '../../env/ports.ts';
-import type { Warning } from '../../model/client-warnings.ts';
-import { onceEvery } from '../../telemetry/once-every.ts';
+import type { Clock } from '../../base/env/ports.ts';
+import type { Warning } from '../../base/model/client-warnings.ts';
+import { onceEvery } from '../../base/telemetry/once-every.ts';
 import type { ClientLogger } from '../warnings.ts';
 import type { Delivery } from './delivery.ts';
 

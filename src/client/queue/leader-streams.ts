@@ -1,4 +1,4 @@
-import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
+import type { Queue } from '../../base/rpc/generated/varve/v1/admin.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { BrokerStreams, type ClusterDeps } from '../cluster/broker-streams.ts';
 import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';

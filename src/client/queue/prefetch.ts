@@ -1,4 +1,4 @@
-import type { Clock } from '../../env/ports.ts';
+import type { Clock } from '../../base/env/ports.ts';
 
 const MAX_JOBS = 2_000;
 /** A worker holds about so much work beyond its concurrency. */

@@ -1,6 +1,6 @@
-import { delay } from '../../env/abortable.ts';
-import { adminMethods } from '../../rpc/api/services.ts';
-import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
+import { delay } from '../../base/env/abortable.ts';
+import { adminMethods } from '../../base/rpc/api/services.ts';
+import type { Queue } from '../../base/rpc/generated/varve/v1/admin.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';

@@ -1,7 +1,7 @@
-import { enterScope, runInScope } from '../../env/async-scopes.ts';
-import { stackTraceOf } from '../../model/stack-trace.ts';
-import { ERASE_HEADER } from '../../records/erase-marker.ts';
-import { AcknowledgeType } from '../../rpc/generated/varve/v1/queue.codec.ts';
+import { enterScope, runInScope } from '../../base/env/async-scopes.ts';
+import { stackTraceOf } from '../../base/model/stack-trace.ts';
+import { AcknowledgeType } from '../../base/rpc/generated/varve/v1/queue.codec.ts';
+import { ERASE_HEADER } from '../../core/records/erase-marker.ts';
 import type { Handler } from '../api/group.ts';
 import type * as api from '../api/queue.ts';
 import type { QueueOptions, WorkOptions } from '../api/queue.ts';

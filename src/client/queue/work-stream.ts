@@ -1,13 +1,13 @@
-import type { Random } from '../../env/ports.ts';
-import { MAX_CAPACITY, WORK_VERSION, workMethod } from '../../rpc/api/queue-service.ts';
-import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
+import type { Random } from '../../base/env/ports.ts';
+import { MAX_CAPACITY, WORK_VERSION, workMethod } from '../../base/rpc/api/queue-service.ts';
+import type { Queue } from '../../base/rpc/generated/varve/v1/admin.ts';
 import {
   type Acknowledgement,
   AcknowledgeType,
   type Reclaim,
   type WorkRequest,
   type WorkResponse,
-} from '../../rpc/generated/varve/v1/queue.codec.ts';
+} from '../../base/rpc/generated/varve/v1/queue.codec.ts';
 import { BrokerStream, type StreamLink } from '../cluster/broker-stream.ts';
 import type { VarveError } from '../errors.ts';
 import type { Claims } from './claims.ts';

@@ -1,6 +1,6 @@
-import { currentScopes } from '../../env/async-scopes.ts';
-import type { SkipCondition, Timer } from '../../env/ports.ts';
-import { AcknowledgeType } from '../../rpc/generated/varve/v1/queue.codec.ts';
+import { currentScopes } from '../../base/env/async-scopes.ts';
+import type { SkipCondition, Timer } from '../../base/env/ports.ts';
+import { AcknowledgeType } from '../../base/rpc/generated/varve/v1/queue.codec.ts';
 import { closedError, VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
 import { onceATurn } from '../once-a-turn.ts';

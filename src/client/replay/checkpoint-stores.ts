@@ -1,18 +1,18 @@
 import { constants } from 'node:buffer';
 import * as nodePath from 'node:path';
-import { nextTurn } from '../../env/abortable.ts';
-import { NodeRandom } from '../../env/node-random.ts';
-import { NodeStores } from '../../env/node-stores.ts';
-import { NodeTimers } from '../../env/node-timers.ts';
+import { nextTurn } from '../../base/env/abortable.ts';
+import { NodeRandom } from '../../base/env/node-random.ts';
+import { NodeStores } from '../../base/env/node-stores.ts';
+import { NodeTimers } from '../../base/env/node-timers.ts';
 import {
   FileError,
   type FileSystem,
   type KeyValueStore,
   type KeyValueStores,
-} from '../../env/ports.ts';
-import { randomId } from '../../env/random-id.ts';
-import { replaceFile } from '../../env/replace-file.ts';
-import { systemFiles } from '../../env/system-files.ts';
+} from '../../base/env/ports.ts';
+import { randomId } from '../../base/env/random-id.ts';
+import { replaceFile } from '../../base/env/replace-file.ts';
+import { systemFiles } from '../../base/env/system-files.ts';
 import type { CheckpointStore, SavedState } from '../api/projection.ts';
 import { VarveError } from '../errors.ts';
 import { revive, StateWriter } from './state-text.ts';

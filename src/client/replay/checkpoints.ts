@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../../model/ids.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
 import type { TopicDescription } from '../api/admin-topics.ts';
 import type { Checkpoint } from '../api/replay.ts';
 import { startPosition } from '../consumer/consumer-options.ts';

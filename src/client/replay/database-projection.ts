@@ -1,4 +1,4 @@
-import { currentScopes, runInScope } from '../../env/async-scopes.ts';
+import { currentScopes, runInScope } from '../../base/env/async-scopes.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type * as api from '../api/projection.ts';
 import type { RecordPlace } from '../api/records.ts';

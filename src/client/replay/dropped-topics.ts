@@ -1,4 +1,4 @@
-import { COPY_SOURCE } from '../../model/cutover.ts';
+import { COPY_SOURCE } from '../../base/model/cutover.ts';
 import type { Admin } from '../api/admin.ts';
 import type { Checkpoint } from '../api/replay.ts';
 import { isUnknownTopic } from '../cluster/cluster-metadata.ts';

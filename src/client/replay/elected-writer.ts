@@ -1,5 +1,5 @@
-import { delay, orAbort } from '../../env/abortable.ts';
-import { runCommitting } from '../../env/async-scopes.ts';
+import { delay, orAbort } from '../../base/env/abortable.ts';
+import { runCommitting } from '../../base/env/async-scopes.ts';
 import { orNothing } from '../admin/briefly.ts';
 import type { NamedProjectionOptions } from '../api/projection.ts';
 import type { Checkpoint } from '../api/replay.ts';

@@ -1,6 +1,6 @@
-import type { Timer, Timers } from '../../env/ports.ts';
-import { PROJECTION_MARK } from '../../model/projection-mirror.ts';
-import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
+import type { Timer, Timers } from '../../base/env/ports.ts';
+import { PROJECTION_MARK } from '../../base/model/projection-mirror.ts';
+import type { OffsetCommit } from '../../base/rpc/generated/varve/v1/group.ts';
 import { BRIEFLY, orNothing } from '../admin/briefly.ts';
 import { outcomesOf } from '../admin/failed-items.ts';
 import { AS_PROJECTION } from '../admin/projection-groups.ts';

@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../../model/ids.ts';
+import type { TopicPartition } from '../../base/model/ids.ts';
 import type { Admin } from '../api/admin.ts';
 import type { OffsetSpec, PartitionOffset } from '../api/admin-records.ts';
 import type { CallOptions } from '../api/calls.ts';

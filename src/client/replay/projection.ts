@@ -1,6 +1,6 @@
-import { nextTurn } from '../../env/abortable.ts';
-import { currentScopes, runCommitting, runInScope } from '../../env/async-scopes.ts';
-import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
+import { nextTurn } from '../../base/env/abortable.ts';
+import { currentScopes, runCommitting, runInScope } from '../../base/env/async-scopes.ts';
+import type { Clock, Random, Timer, Timers } from '../../base/env/ports.ts';
 import type { Admin } from '../api/admin.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type * as api from '../api/projection.ts';

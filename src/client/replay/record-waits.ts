@@ -1,5 +1,5 @@
-import type { Timers } from '../../env/ports.ts';
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import type { Timers } from '../../base/env/ports.ts';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { RecordPlace } from '../api/records.ts';
 import { Deadline } from '../deadline.ts';

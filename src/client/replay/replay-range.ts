@@ -1,4 +1,4 @@
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
 import type { StartPosition } from '../api/consumer.ts';
 import type { Checkpoint, ReplayOptions } from '../api/replay.ts';
 import type { TimeRange } from '../consumer/partition-reader.ts';

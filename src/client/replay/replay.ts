@@ -1,6 +1,6 @@
-import type { Timer, Timers } from '../../env/ports.ts';
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import { nameList } from '../../model/name-list.ts';
+import type { Timer, Timers } from '../../base/env/ports.ts';
+import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
+import { nameList } from '../../base/model/name-list.ts';
 import type { Admin } from '../api/admin.ts';
 import type { OffsetSpec, PartitionOffset } from '../api/admin-records.ts';
 import type { CallOptions, CloseOptions } from '../api/calls.ts';

@@ -1,4 +1,4 @@
-import { partitionName } from '../../model/ids.ts';
+import { partitionName } from '../../base/model/ids.ts';
 import type { PartitionOffset } from '../api/admin-records.ts';
 import type { RewoundPartition } from '../api/projection.ts';
 import type { Checkpoint } from '../api/replay.ts';

@@ -1,5 +1,5 @@
-import { delay } from '../../env/abortable.ts';
-import type { Timers } from '../../env/ports.ts';
+import { delay } from '../../base/env/abortable.ts';
+import type { Timers } from '../../base/env/ports.ts';
 import { checkpointsOf, offsetIn } from './checkpoints.ts';
 import type { Stored } from './fenced-store.ts';
 

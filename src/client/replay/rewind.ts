@@ -1,4 +1,4 @@
-import { runCommitting } from '../../env/async-scopes.ts';
+import { runCommitting } from '../../base/env/async-scopes.ts';
 import type { Admin } from '../api/admin.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { RewindOptions, RewoundPartition } from '../api/projection.ts';

@@ -1,4 +1,4 @@
-import type { Clock, Timers } from '../../env/ports.ts';
+import type { Clock, Timers } from '../../base/env/ports.ts';
 import { BRIEFLY } from '../admin/briefly.ts';
 import type { Admin } from '../api/admin.ts';
 import { argumentError } from '../errors.ts';

@@ -1,5 +1,5 @@
-import { orAbort } from '../../env/abortable.ts';
-import type { Timers } from '../../env/ports.ts';
+import { orAbort } from '../../base/env/abortable.ts';
+import type { Timers } from '../../base/env/ports.ts';
 import type { ClientLogger } from '../warnings.ts';
 
 const WARN_AFTER_MS = 10_000;

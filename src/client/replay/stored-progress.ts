@@ -1,5 +1,5 @@
-import { delay } from '../../env/abortable.ts';
-import type { Warning } from '../../model/client-warnings.ts';
+import { delay } from '../../base/env/abortable.ts';
+import type { Warning } from '../../base/model/client-warnings.ts';
 import type { Checkpoint } from '../api/replay.ts';
 import { checkpointsOf, offsetIn } from './checkpoints.ts';
 import type { WriterDeps } from './database-feed.ts';

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock } from '../../env/ports.ts';
+import type { Clock } from '../../base/env/ports.ts';
 import { argumentError } from '../errors.ts';
 import { cloneState } from '../keys/clone-state.ts';
 import type { ClientLogger } from '../warnings.ts';

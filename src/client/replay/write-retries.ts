@@ -1,6 +1,6 @@
-import { type Backoff, backoffMs } from '../../env/backoff.ts';
-import type { Random } from '../../env/ports.ts';
-import { partitionName } from '../../model/ids.ts';
+import { type Backoff, backoffMs } from '../../base/env/backoff.ts';
+import type { Random } from '../../base/env/ports.ts';
+import { partitionName } from '../../base/model/ids.ts';
 import type { AnyRecord } from '../client-env.ts';
 import type { ClientLogger } from '../warnings.ts';
 

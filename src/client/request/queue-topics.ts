@@ -1,4 +1,4 @@
-import { adminMethods } from '../../rpc/api/services.ts';
+import { adminMethods } from '../../base/rpc/api/services.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import { argumentError, VarveError } from '../errors.ts';

@@ -1,4 +1,4 @@
-import type { RecordHeader } from '../../records/record.ts';
+import type { RecordHeader } from '../../core/records/record.ts';
 import { headerText } from '../consumer/record-headers.ts';
 
 /** The headers that make a job a request. The manual describes them for other languages. */

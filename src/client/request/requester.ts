@@ -1,5 +1,5 @@
-import { orAbort } from '../../env/abortable.ts';
-import { unskippedMs } from '../../env/test-time.ts';
+import { orAbort } from '../../base/env/abortable.ts';
+import { unskippedMs } from '../../base/env/test-time.ts';
 import type { CloseOptions } from '../api/calls.ts';
 import type { ConsumerRecord } from '../api/records.ts';
 import type * as api from '../api/requester.ts';

@@ -1,9 +1,9 @@
-import { orAbort } from '../../env/abortable.ts';
-import type { Clock } from '../../env/ports.ts';
-import { unskippedMs } from '../../env/test-time.ts';
-import type { Warning } from '../../model/client-warnings.ts';
-import { AcknowledgeType } from '../../rpc/generated/varve/v1/queue.codec.ts';
-import { onceEvery } from '../../telemetry/once-every.ts';
+import { orAbort } from '../../base/env/abortable.ts';
+import type { Clock } from '../../base/env/ports.ts';
+import { unskippedMs } from '../../base/env/test-time.ts';
+import type { Warning } from '../../base/model/client-warnings.ts';
+import { AcknowledgeType } from '../../base/rpc/generated/varve/v1/queue.codec.ts';
+import { onceEvery } from '../../base/telemetry/once-every.ts';
 import type { Producer } from '../api/producer.ts';
 import type { ConsumerRecord } from '../api/records.ts';
 import type { Serialization } from '../api/serialization.ts';

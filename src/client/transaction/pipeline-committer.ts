@@ -1,5 +1,5 @@
-import type { Clock } from '../../env/ports.ts';
-import { partitionName } from '../../model/ids.ts';
+import type { Clock } from '../../base/env/ports.ts';
+import { partitionName } from '../../base/model/ids.ts';
 import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';
 import { type FailedRecord, VarveError } from '../errors.ts';
 import type { Committer } from '../group/group-commits.ts';

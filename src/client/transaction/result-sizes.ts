@@ -1,6 +1,6 @@
-import { type Compression, canCompress, codecOfTopic } from '../../codec/compression.ts';
-import { BatchBuilder } from '../../records/batch-builder.ts';
-import { BATCH_HEADER_BYTES } from '../../records/batch-view.ts';
+import { type Compression, canCompress, codecOfTopic } from '../../base/codec/compression.ts';
+import { BatchBuilder } from '../../core/records/batch-builder.ts';
+import { BATCH_HEADER_BYTES } from '../../core/records/batch-view.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
 import { VarveError } from '../errors.ts';
 import type { EncodedRecord } from '../producer/outbox.ts';

@@ -1,7 +1,7 @@
-import { orAbort } from '../../env/abortable.ts';
-import { type AsyncScope, currentScopes, runInScope } from '../../env/async-scopes.ts';
-import type { Timer } from '../../env/ports.ts';
-import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
+import { orAbort } from '../../base/env/abortable.ts';
+import { type AsyncScope, currentScopes, runInScope } from '../../base/env/async-scopes.ts';
+import type { Timer } from '../../base/env/ports.ts';
+import type { OffsetCommit } from '../../base/rpc/generated/varve/v1/group.ts';
 import type { SendOptions } from '../api/producer.ts';
 import type { InputOf, Serialization } from '../api/serialization.ts';
 import type * as api from '../api/transaction.ts';

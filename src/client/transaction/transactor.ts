@@ -1,7 +1,7 @@
-import { producerId } from '../../model/ids.ts';
-import { transactionMethods } from '../../rpc/api/services.ts';
-import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
-import type { ProducerEpoch } from '../../rpc/generated/varve/v1/transaction.ts';
+import { producerId } from '../../base/model/ids.ts';
+import { transactionMethods } from '../../base/rpc/api/services.ts';
+import type { OffsetCommit } from '../../base/rpc/generated/varve/v1/group.ts';
+import type { ProducerEpoch } from '../../base/rpc/generated/varve/v1/transaction.ts';
 import type { Serialization } from '../api/serialization.ts';
 import type { TransactionalProducerOptions } from '../api/transaction.ts';
 import type { ClientEnv } from '../client-env.ts';

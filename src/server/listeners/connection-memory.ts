@@ -1,12 +1,12 @@
-import { PeriodicTask } from '../../env/periodic-task.ts';
-import type { Timers } from '../../env/ports.ts';
-import { FIXED_BYTES } from '../../model/fixed-costs.ts';
-import { StateAccount } from '../../model/state-account.ts';
-import type { StateBudget } from '../../model/state-budget.ts';
-import { STATE_STEPS } from '../../model/state-steps.ts';
-import { keyMethods } from '../../rpc/api/key-service.ts';
-import { produceMethod } from '../../rpc/api/log-service.ts';
-import type { StreamAccount } from '../../rpc/transport.ts';
+import { PeriodicTask } from '../../base/env/periodic-task.ts';
+import type { Timers } from '../../base/env/ports.ts';
+import { FIXED_BYTES } from '../../base/model/fixed-costs.ts';
+import { StateAccount } from '../../base/model/state-account.ts';
+import type { StateBudget } from '../../base/model/state-budget.ts';
+import { STATE_STEPS } from '../../base/model/state-steps.ts';
+import { keyMethods } from '../../base/rpc/api/key-service.ts';
+import { produceMethod } from '../../base/rpc/api/log-service.ts';
+import type { StreamAccount } from '../../base/rpc/transport.ts';
 
 const EVERY_MS = 5_000;
 

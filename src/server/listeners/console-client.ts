@@ -1,13 +1,13 @@
-import type { BrokerApi } from '../../broker/broker-api.ts';
-import type { BrokerServices } from '../../broker/broker-services.ts';
+import type { BrokerApi } from '../../api/broker-api.ts';
+import { EVERY_USER } from '../../base/model/acl.ts';
+import type { Caller } from '../../base/model/caller.ts';
+import { REHEARSALS_LEVEL } from '../../base/model/features.ts';
+import type { NodeId } from '../../base/model/ids.ts';
 import type { Client } from '../../client/api/client.ts';
-import type { AccessView } from '../../console/login/gate.ts';
-import type { ConsoleCaller } from '../../console/login/sessions.ts';
-import { metadataLevel } from '../../metadata/image.ts';
-import { EVERY_USER } from '../../model/acl.ts';
-import type { Caller } from '../../model/caller.ts';
-import { REHEARSALS_LEVEL } from '../../model/features.ts';
-import type { NodeId } from '../../model/ids.ts';
+import type { BrokerServices } from '../../core/broker/broker-services.ts';
+import { metadataLevel } from '../../core/metadata/image.ts';
+import type { AccessView } from '../../tools/console/login/gate.ts';
+import type { ConsoleCaller } from '../../tools/console/login/sessions.ts';
 import { type NodeRoutes, routeTo } from '../peers/node-routes.ts';
 
 /** The components of a node that serves. */

@@ -1,19 +1,19 @@
 import type { IncomingMessage } from 'node:http';
-import { fileText } from '../../config/file-text.ts';
-import { SettingError } from '../../config/setting.ts';
+import { fileText } from '../../base/config/file-text.ts';
+import { SettingError } from '../../base/config/setting.ts';
+import type { Env } from '../../base/env/ports.ts';
+import { canonicalAddress, isFromOwnMachine, isLoopback } from '../../base/model/hosts.ts';
+import { parseAddress } from '../../base/rpc/address.ts';
+import type { Logger } from '../../base/telemetry/logger.ts';
 import {
   type ConsoleConfig,
   checkOidc,
   consoleSettings,
   type TokenIssuers,
-} from '../../console/console-config.ts';
-import type { HttpResponse, Route } from '../../console/http-response.ts';
-import { Refusal } from '../../console/refusal.ts';
-import type { WebConsole } from '../../console/web-console.ts';
-import type { Env } from '../../env/ports.ts';
-import { canonicalAddress, isFromOwnMachine, isLoopback } from '../../model/hosts.ts';
-import { parseAddress } from '../../rpc/address.ts';
-import type { Logger } from '../../telemetry/logger.ts';
+} from '../../tools/console/console-config.ts';
+import type { HttpResponse, Route } from '../../tools/console/http-response.ts';
+import { Refusal } from '../../tools/console/refusal.ts';
+import type { WebConsole } from '../../tools/console/web-console.ts';
 import type { ServerConfig } from '../server-config.ts';
 import { SERVER_VERSION } from '../version.ts';
 import type { ServingNode } from './console-client.ts';
@@ -125,7 +125,7 @@ export class ConsoleHandler {
 
   async #load(): Promise<WebConsole> {
     const [{ WebConsole }, { accessOf, openConsoleClient, openRehearsal }] = await Promise.all([
-      import('../../console/web-console.ts'),
+      import('../../tools/console/web-console.ts'),
       import('./console-client.ts'),
     ]);
     const { nodeId, isReadOnly } = this.#config;

@@ -6,14 +6,14 @@ import type {
   ServerResponse,
 } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import type { HttpHandler, HttpResponse as Response } from '../../console/http-response.ts';
-import type { RecoveryState } from '../../log/recovery/recovery-progress.ts';
-import { isFromOwnMachine } from '../../model/hosts.ts';
-import { formatAddress, parseAddress } from '../../rpc/address.ts';
-import { ConnectionLimits } from '../../rpc/grpc/connection-limits.ts';
-import type { TlsOptions } from '../../rpc/transport.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import type { Metrics } from '../../telemetry/metrics.ts';
+import { isFromOwnMachine } from '../../base/model/hosts.ts';
+import { formatAddress, parseAddress } from '../../base/rpc/address.ts';
+import { ConnectionLimits } from '../../base/rpc/grpc/connection-limits.ts';
+import type { TlsOptions } from '../../base/rpc/transport.ts';
+import type { Logger } from '../../base/telemetry/logger.ts';
+import type { Metrics } from '../../base/telemetry/metrics.ts';
+import type { RecoveryState } from '../../core/log/recovery/recovery-progress.ts';
+import type { HttpHandler, HttpResponse as Response } from '../../tools/console/http-response.ts';
 
 // An import would read all exports of the module. For `WebSocket`, Node would then load its whole
 // web client, which costs 40 ms of every start.

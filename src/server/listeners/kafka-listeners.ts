@@ -1,5 +1,5 @@
-import { SettingError } from '../../config/setting.ts';
-import { type Address, formatAddress, parseAddress } from '../../rpc/address.ts';
+import { SettingError } from '../../base/config/setting.ts';
+import { type Address, formatAddress, parseAddress } from '../../base/rpc/address.ts';
 import type { ServerConfig } from '../server-config.ts';
 
 /** One listener of the Kafka API, as the settings have it. */

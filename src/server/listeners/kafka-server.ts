@@ -1,12 +1,12 @@
-import type { BrokerApi } from '../../broker/broker-api.ts';
-import type { Env } from '../../env/ports.ts';
-import type { KafkaConfig } from '../../kafka/kafka-config.ts';
-import { KafkaConnections } from '../../kafka/kafka-connections.ts';
-import { KafkaListener, type ListenerTls } from '../../kafka/kafka-listener.ts';
-import { endpointsOf } from '../../kafka/listener-endpoints.ts';
-import type { BrokerListener } from '../../metadata/metadata-records.ts';
-import { nodeCaller } from '../../model/caller.ts';
-import type { TlsConnections } from '../../rpc/tls/tls-connections.ts';
+import type { BrokerApi } from '../../api/broker-api.ts';
+import type { KafkaConfig } from '../../api/kafka/kafka-config.ts';
+import { KafkaConnections } from '../../api/kafka/kafka-connections.ts';
+import { KafkaListener, type ListenerTls } from '../../api/kafka/kafka-listener.ts';
+import { endpointsOf } from '../../api/kafka/listener-endpoints.ts';
+import type { Env } from '../../base/env/ports.ts';
+import { nodeCaller } from '../../base/model/caller.ts';
+import type { TlsConnections } from '../../base/rpc/tls/tls-connections.ts';
+import type { BrokerListener } from '../../core/metadata/metadata-records.ts';
 import type { KafkaListenerPlan } from './kafka-listeners.ts';
 import { listening } from './listening.ts';
 

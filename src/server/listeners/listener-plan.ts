@@ -1,9 +1,9 @@
-import { type GivenSettings, parseSettings } from '../../config/parse-settings.ts';
-import type { FileSystem } from '../../env/ports.ts';
-import { grpcSettings } from '../../grpc/grpc-config.ts';
-import { httpApiSettings } from '../../http/http-config.ts';
-import { type NodeId, nodeId } from '../../model/ids.ts';
-import type { Logger } from '../../telemetry/logger.ts';
+import { grpcSettings } from '../../api/grpc/grpc-config.ts';
+import { httpApiSettings } from '../../api/http/http-config.ts';
+import { type GivenSettings, parseSettings } from '../../base/config/parse-settings.ts';
+import type { FileSystem } from '../../base/env/ports.ts';
+import { type NodeId, nodeId } from '../../base/model/ids.ts';
+import type { Logger } from '../../base/telemetry/logger.ts';
 import { type Certificates, readTlsFiles } from '../security/tls-files.ts';
 import { type ServerConfig, serverSettings } from '../server-config.ts';
 import { parseVoters } from '../voters.ts';

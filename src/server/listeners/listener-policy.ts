@@ -1,7 +1,7 @@
-import { SettingError } from '../../config/setting.ts';
-import { isLoopback } from '../../model/hosts.ts';
-import { formatAddress, parseAddress } from '../../rpc/address.ts';
-import type { TlsOptions } from '../../rpc/transport.ts';
+import { SettingError } from '../../base/config/setting.ts';
+import { isLoopback } from '../../base/model/hosts.ts';
+import { formatAddress, parseAddress } from '../../base/rpc/address.ts';
+import type { TlsOptions } from '../../base/rpc/transport.ts';
 import type { ServerConfig } from '../server-config.ts';
 import type { KafkaListenerPlan } from './kafka-listeners.ts';
 

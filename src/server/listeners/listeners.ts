@@ -1,17 +1,14 @@
-import { type GivenSettings, parseSettings } from '../../config/parse-settings.ts';
-import { consoleSettings } from '../../console/console-config.ts';
-import type { Env } from '../../env/ports.ts';
-import { gatewaySettings } from '../../gateway/gateway-config.ts';
-import { GrpcApi } from '../../grpc/grpc-api.ts';
-import { grpcSettings } from '../../grpc/grpc-config.ts';
-import { LoginGate } from '../../grpc/login-gate.ts';
-import { httpApiSettings } from '../../http/http-config.ts';
-import { kafkaSettings } from '../../kafka/kafka-config.ts';
-import { topicLogDefaultSettings } from '../../log/topic-config.ts';
-import type { LoginConfig } from '../../login/login-config.ts';
-import { checkIdentity } from '../../rpc/identity.ts';
-import type { NodeChannels } from '../../rpc/node-channels.ts';
-import { TlsConnections } from '../../rpc/tls/tls-connections.ts';
+import { gatewaySettings } from '../../api/gateway/gateway-config.ts';
+import { GrpcApi } from '../../api/grpc/grpc-api.ts';
+import { grpcSettings } from '../../api/grpc/grpc-config.ts';
+import { LoginGate } from '../../api/grpc/login-gate.ts';
+import { httpApiSettings } from '../../api/http/http-config.ts';
+import { kafkaSettings } from '../../api/kafka/kafka-config.ts';
+import { type GivenSettings, parseSettings } from '../../base/config/parse-settings.ts';
+import type { Env } from '../../base/env/ports.ts';
+import { checkIdentity } from '../../base/rpc/identity.ts';
+import type { NodeChannels } from '../../base/rpc/node-channels.ts';
+import { TlsConnections } from '../../base/rpc/tls/tls-connections.ts';
 import type {
   CallLimits,
   Listener,
@@ -19,9 +16,12 @@ import type {
   OnRefused,
   ServerHandlers,
   Transport,
-} from '../../rpc/transport.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import type { Metrics } from '../../telemetry/metrics.ts';
+} from '../../base/rpc/transport.ts';
+import type { Logger } from '../../base/telemetry/logger.ts';
+import type { Metrics } from '../../base/telemetry/metrics.ts';
+import { topicLogDefaultSettings } from '../../core/log/topic-config.ts';
+import type { LoginConfig } from '../../core/login/login-config.ts';
+import { consoleSettings } from '../../tools/console/console-config.ts';
 import { Forwarder } from '../peers/forwarder.ts';
 import { NodeRoutes } from '../peers/node-routes.ts';
 import type { ServerConfig } from '../server-config.ts';

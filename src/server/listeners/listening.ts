@@ -1,4 +1,4 @@
-import { type Address, formatAddress, parseAddress } from '../../rpc/address.ts';
+import { type Address, formatAddress, parseAddress } from '../../base/rpc/address.ts';
 
 const otherPort = ({ host, port }: Address): Address => ({
   host,

@@ -1,10 +1,10 @@
 import type { IncomingMessage } from 'node:http';
-import { onCluster } from '../../broker/use-cases/rights.ts';
-import type { HttpResponse } from '../../console/http-response.ts';
-import { readAuthorization } from '../../grpc/authorization.ts';
-import { LoginError } from '../../login/login.ts';
-import { ApiError } from '../../model/errors.ts';
-import { canonicalAddress } from '../../model/hosts.ts';
+import { readAuthorization } from '../../api/grpc/authorization.ts';
+import { ApiError } from '../../base/model/errors.ts';
+import { canonicalAddress } from '../../base/model/hosts.ts';
+import { onCluster } from '../../core/broker/use-cases/rights.ts';
+import { LoginError } from '../../core/login/login.ts';
+import type { HttpResponse } from '../../tools/console/http-response.ts';
 import type { ServingNode } from './console-client.ts';
 import { json } from './http.ts';
 

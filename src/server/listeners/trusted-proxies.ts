@@ -1,12 +1,12 @@
 import { BlockList, isIPv4 } from 'node:net';
-import { SettingError } from '../../config/setting.ts';
-import { consoleSettings } from '../../console/console-config.ts';
-import { ApiError, Errors } from '../../model/errors.ts';
-import { canonicalAddress } from '../../model/hosts.ts';
-import { RecentMap } from '../../model/recent-map.ts';
-import { formatAddress } from '../../rpc/address.ts';
-import { hostOf } from '../../rpc/callers.ts';
-import type { Connection, Credentials } from '../../rpc/transport.ts';
+import { SettingError } from '../../base/config/setting.ts';
+import { ApiError, Errors } from '../../base/model/errors.ts';
+import { canonicalAddress } from '../../base/model/hosts.ts';
+import { RecentMap } from '../../base/model/recent-map.ts';
+import { formatAddress } from '../../base/rpc/address.ts';
+import { hostOf } from '../../base/rpc/callers.ts';
+import type { Connection, Credentials } from '../../base/rpc/transport.ts';
+import { consoleSettings } from '../../tools/console/console-config.ts';
 
 const MAX_FORWARDED = 10_000;
 

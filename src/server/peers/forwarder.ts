@@ -1,15 +1,15 @@
-import type { Timer, Timers } from '../../env/ports.ts';
-import { ApiError, Errors } from '../../model/errors.ts';
-import { checkAdmitted } from '../../rpc/admit.ts';
-import { callerOf } from '../../rpc/callers.ts';
+import type { Timer, Timers } from '../../base/env/ports.ts';
+import { ApiError, Errors } from '../../base/model/errors.ts';
+import { checkAdmitted } from '../../base/rpc/admit.ts';
+import { callerOf } from '../../base/rpc/callers.ts';
 import {
   errorOfRpcStatus,
   isOfTheWay,
   rpcStatusOf,
   rpcStatusOfError,
-} from '../../rpc/error-message.ts';
-import { otherNodeStatus } from '../../rpc/identity.ts';
-import type { RequestMemory } from '../../rpc/memory/request-memory.ts';
+} from '../../base/rpc/error-message.ts';
+import { otherNodeStatus } from '../../base/rpc/identity.ts';
+import type { RequestMemory } from '../../base/rpc/memory/request-memory.ts';
 import {
   type CallContext,
   type MessageStream,
@@ -18,7 +18,7 @@ import {
   type RpcStatus,
   type ServerHandlers,
   type StreamEvents,
-} from '../../rpc/transport.ts';
+} from '../../base/rpc/transport.ts';
 import type { NodeRoutes } from './node-routes.ts';
 
 export interface ForwarderDeps {

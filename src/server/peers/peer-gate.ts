@@ -1,28 +1,28 @@
 import { X509Certificate } from 'node:crypto';
-import {
-  type AccessMode,
-  accessSettings,
-  modeOf,
-  principalsIn,
-} from '../../access/access-config.ts';
-import { SettingError } from '../../config/setting.ts';
-import { principalMapper, subjectOf } from '../../login/certificates.ts';
-import { LoginError } from '../../login/login.ts';
-import type { SubjectFormat } from '../../login/login-config.ts';
-import type { MetadataImage } from '../../metadata/image.ts';
-import { ApiError, Errors } from '../../model/errors.ts';
-import { canonicalAddress } from '../../model/hosts.ts';
-import { parseAddress } from '../../rpc/address.ts';
-import { rpcStatusOf } from '../../rpc/error-message.ts';
-import type { HandlerTable } from '../../rpc/method.ts';
+import { SettingError } from '../../base/config/setting.ts';
+import { ApiError, Errors } from '../../base/model/errors.ts';
+import { canonicalAddress } from '../../base/model/hosts.ts';
+import { parseAddress } from '../../base/rpc/address.ts';
+import { rpcStatusOf } from '../../base/rpc/error-message.ts';
+import type { HandlerTable } from '../../base/rpc/method.ts';
 import type {
   Admission,
   Connection,
   Credentials,
   OnRefused,
   TlsOptions,
-} from '../../rpc/transport.ts';
-import type { Logger } from '../../telemetry/logger.ts';
+} from '../../base/rpc/transport.ts';
+import type { Logger } from '../../base/telemetry/logger.ts';
+import {
+  type AccessMode,
+  accessSettings,
+  modeOf,
+  principalsIn,
+} from '../../core/access/access-config.ts';
+import { principalMapper, subjectOf } from '../../core/login/certificates.ts';
+import { LoginError } from '../../core/login/login.ts';
+import type { SubjectFormat } from '../../core/login/login-config.ts';
+import type { MetadataImage } from '../../core/metadata/image.ts';
 import { checkPassingMode, mustKnowCallers } from '../listeners/listener-policy.ts';
 import { type ServerConfig, serverSettings } from '../server-config.ts';
 

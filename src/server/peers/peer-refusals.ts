@@ -1,6 +1,6 @@
-import type { Clock } from '../../env/ports.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import type { Counter, Family, Metrics } from '../../telemetry/metrics.ts';
+import type { Clock } from '../../base/env/ports.ts';
+import type { Logger } from '../../base/telemetry/logger.ts';
+import type { Counter, Family, Metrics } from '../../base/telemetry/metrics.ts';
 
 /**
  * The least time between two lines for one limit, so that an abusive client cannot fill the disk.

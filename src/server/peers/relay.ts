@@ -1,13 +1,13 @@
-import { ApiError, Errors } from '../../model/errors.ts';
-import { keyMethods } from '../../rpc/api/key-service.ts';
-import { fetchMethod, produceMethod } from '../../rpc/api/log-service.ts';
-import { adminMethods, groupMethods, transactionMethods } from '../../rpc/api/services.ts';
-import { forwardedCaller } from '../../rpc/callers.ts';
-import type { HandlerTable } from '../../rpc/method.ts';
-import type { CarrierDeps } from '../../rpc/multiplex/carrier.ts';
-import { RELAY_PREFIX } from '../../rpc/multiplex/frequent-calls.ts';
-import { demultiplex } from '../../rpc/multiplex/multiplexer.ts';
-import type { CallContext, ServerHandlers } from '../../rpc/transport.ts';
+import { ApiError, Errors } from '../../base/model/errors.ts';
+import { keyMethods } from '../../base/rpc/api/key-service.ts';
+import { fetchMethod, produceMethod } from '../../base/rpc/api/log-service.ts';
+import { adminMethods, groupMethods, transactionMethods } from '../../base/rpc/api/services.ts';
+import { forwardedCaller } from '../../base/rpc/callers.ts';
+import type { HandlerTable } from '../../base/rpc/method.ts';
+import type { CarrierDeps } from '../../base/rpc/multiplex/carrier.ts';
+import { RELAY_PREFIX } from '../../base/rpc/multiplex/frequent-calls.ts';
+import { demultiplex } from '../../base/rpc/multiplex/multiplexer.ts';
+import type { CallContext, ServerHandlers } from '../../base/rpc/transport.ts';
 
 // Paths on the peer port differ, so that a client with the wrong port is still refused.
 

@@ -1,8 +1,8 @@
 import { pbkdf2Sync } from 'node:crypto';
-import { SCRAM, type Verifier, verifierOf } from '../../codec/scram.ts';
-import type { Timers } from '../../env/ports.ts';
-import { type AccessImage, hasAcl, hasSameLines } from '../../metadata/access.ts';
-import { aclText } from '../../model/acl.ts';
+import { SCRAM, type Verifier, verifierOf } from '../../base/codec/scram.ts';
+import type { Timers } from '../../base/env/ports.ts';
+import { aclText } from '../../base/model/acl.ts';
+import { type AccessImage, hasAcl, hasSameLines } from '../../core/metadata/access.ts';
 import type { CheckedAccess } from './access-file.ts';
 
 /** Tells where the cluster, at any later time, does not follow a node's access file. */

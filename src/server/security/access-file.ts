@@ -1,19 +1,19 @@
 import { pbkdf2Sync } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
-import { accessSettings } from '../../access/access-config.ts';
-import { passwordIn } from '../../codec/password-text.ts';
-import { MIN_ITERATIONS } from '../../codec/scram.ts';
-import { fileText, garbledLine, SAVE_AS_UTF8 } from '../../config/file-text.ts';
-import { SettingError } from '../../config/setting.ts';
-import { readYaml } from '../../config/settings-file.ts';
-import { checkAcl } from '../../controller/access/acls.ts';
-import { problemOfUserName } from '../../controller/access/users.ts';
-import { FileError, type FileSystem, type Timers } from '../../env/ports.ts';
-import type { MetadataImage } from '../../metadata/image.ts';
-import { type Acl, aclText } from '../../model/acl.ts';
-import { ApiError } from '../../model/errors.ts';
-import { aclsOf, type Grant } from '../../model/grants.ts';
-import type { AccessFileIdentity } from '../../rpc/generated/varve/internal/v1/controller.ts';
+import { passwordIn } from '../../base/codec/password-text.ts';
+import { MIN_ITERATIONS } from '../../base/codec/scram.ts';
+import { fileText, garbledLine, SAVE_AS_UTF8 } from '../../base/config/file-text.ts';
+import { SettingError } from '../../base/config/setting.ts';
+import { readYaml } from '../../base/config/settings-file.ts';
+import { FileError, type FileSystem, type Timers } from '../../base/env/ports.ts';
+import { type Acl, aclText } from '../../base/model/acl.ts';
+import { ApiError } from '../../base/model/errors.ts';
+import { aclsOf, type Grant } from '../../base/model/grants.ts';
+import type { AccessFileIdentity } from '../../base/rpc/generated/varve/internal/v1/controller.ts';
+import { accessSettings } from '../../core/access/access-config.ts';
+import { checkAcl } from '../../core/controller/access/acls.ts';
+import { problemOfUserName } from '../../core/controller/access/users.ts';
+import type { MetadataImage } from '../../core/metadata/image.ts';
 
 /** The first users and rights of a cluster. */
 export interface FirstAccess {

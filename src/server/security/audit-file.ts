@@ -1,5 +1,5 @@
-import type { File, FileSystem } from '../../env/ports.ts';
-import type { AuditSink } from '../../telemetry/audit-log.ts';
+import type { File, FileSystem } from '../../base/env/ports.ts';
+import type { AuditSink } from '../../base/telemetry/audit-log.ts';
 
 /**
  * Lines that wait for the disk. Beyond it, new ones are dropped, so that a slow disk stops no

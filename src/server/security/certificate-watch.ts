@@ -1,8 +1,8 @@
-import { PeriodicTask } from '../../env/periodic-task.ts';
-import type { Clock, Timers } from '../../env/ports.ts';
-import { unskippedMs } from '../../env/test-time.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import type { Family, Gauge, Metrics } from '../../telemetry/metrics.ts';
+import { PeriodicTask } from '../../base/env/periodic-task.ts';
+import type { Clock, Timers } from '../../base/env/ports.ts';
+import { unskippedMs } from '../../base/env/test-time.ts';
+import type { Logger } from '../../base/telemetry/logger.ts';
+import type { Family, Gauge, Metrics } from '../../base/telemetry/metrics.ts';
 import type { Certificates } from './tls-files.ts';
 
 /** How often the files are read again. */

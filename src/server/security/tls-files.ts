@@ -1,11 +1,11 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
-import { fileText } from '../../config/file-text.ts';
-import { SettingError } from '../../config/setting.ts';
-import type { FileSystem } from '../../env/ports.ts';
-import { checkRenewal } from '../../rpc/check-renewal.ts';
-import { certificatesIn } from '../../rpc/tls/renewals.ts';
-import type { TlsOptions } from '../../rpc/transport.ts';
-import type { Logger } from '../../telemetry/logger.ts';
+import { fileText } from '../../base/config/file-text.ts';
+import { SettingError } from '../../base/config/setting.ts';
+import type { FileSystem } from '../../base/env/ports.ts';
+import { checkRenewal } from '../../base/rpc/check-renewal.ts';
+import { certificatesIn } from '../../base/rpc/tls/renewals.ts';
+import type { TlsOptions } from '../../base/rpc/transport.ts';
+import type { Logger } from '../../base/telemetry/logger.ts';
 
 /** Settings of the certificates of one listener. */
 export interface TlsSettings {

@@ -1,23 +1,6 @@
-import { type GivenSettings, parseSettings } from '../../config/parse-settings.ts';
-import { Controller } from '../../controller/controller.ts';
-import { controllerSettings } from '../../controller/controller-config.ts';
-import type { Env } from '../../env/ports.ts';
-import { replaceFile } from '../../env/replace-file.ts';
-import type { Checkpoints } from '../../log/format/checkpoints.ts';
-import {
-  formatTopicId,
-  IDENTITY_FILE,
-  offsetsOf,
-  parseFolder,
-  parseTopicId,
-  TOPIC_ID_FILE,
-} from '../../log/format/file-names.ts';
-import type { Log } from '../../log/log.ts';
-import { type FoundJournal, readJournal } from '../../log/recovery/journal-replay.ts';
-import { readIfThere } from '../../log/segment/index-files.ts';
-import { topicLogDefaultSettings, topicLogSettings } from '../../log/topic-config.ts';
-import { readCheckpoints } from '../../log/write/checkpoint-file.ts';
-import { type MetadataImage, topicByName } from '../../metadata/image.ts';
+import { type GivenSettings, parseSettings } from '../../base/config/parse-settings.ts';
+import type { Env } from '../../base/env/ports.ts';
+import { replaceFile } from '../../base/env/replace-file.ts';
 import {
   NO_PRODUCER_ID,
   type NodeId,
@@ -26,9 +9,26 @@ import {
   producerId,
   type TopicId,
   type TopicPartition,
-} from '../../model/ids.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import { noMetrics } from '../../telemetry/no-metrics.ts';
+} from '../../base/model/ids.ts';
+import type { Logger } from '../../base/telemetry/logger.ts';
+import { noMetrics } from '../../base/telemetry/no-metrics.ts';
+import { Controller } from '../../core/controller/controller.ts';
+import { controllerSettings } from '../../core/controller/controller-config.ts';
+import type { Checkpoints } from '../../core/log/format/checkpoints.ts';
+import {
+  formatTopicId,
+  IDENTITY_FILE,
+  offsetsOf,
+  parseFolder,
+  parseTopicId,
+  TOPIC_ID_FILE,
+} from '../../core/log/format/file-names.ts';
+import type { Log } from '../../core/log/log.ts';
+import { type FoundJournal, readJournal } from '../../core/log/recovery/journal-replay.ts';
+import { readIfThere } from '../../core/log/segment/index-files.ts';
+import { topicLogDefaultSettings, topicLogSettings } from '../../core/log/topic-config.ts';
+import { readCheckpoints } from '../../core/log/write/checkpoint-file.ts';
+import { type MetadataImage, topicByName } from '../../core/metadata/image.ts';
 import { controllerFeatures } from '../wiring/controller-features.ts';
 import { checkCopiedFolder, statedLogStart } from './copied-folder.ts';
 import { DataDirectory } from './data-directory.ts';

@@ -1,9 +1,9 @@
-import type { FileSystem } from '../../env/ports.ts';
-import { EPOCHS_FILE, offsetFile, offsetsOf } from '../../log/format/file-names.ts';
-import { readBatches } from '../../log/recovery/inspect.ts';
-import { readIfThere } from '../../log/segment/index-files.ts';
-import type { ProducerId } from '../../model/ids.ts';
-import { readControlRecord } from '../../records/control-batch.ts';
+import type { FileSystem } from '../../base/env/ports.ts';
+import type { ProducerId } from '../../base/model/ids.ts';
+import { EPOCHS_FILE, offsetFile, offsetsOf } from '../../core/log/format/file-names.ts';
+import { readBatches } from '../../core/log/recovery/inspect.ts';
+import { readIfThere } from '../../core/log/segment/index-files.ts';
+import { readControlRecord } from '../../core/records/control-batch.ts';
 
 const GAP_ADVICE =
   "copy all segments of the partition; a log with gaps from Kafka's compaction must move with MirrorMaker";

@@ -1,16 +1,16 @@
-import { PeriodicTask } from '../../env/periodic-task.ts';
-import type { Clock, FileSystem, Timers } from '../../env/ports.ts';
-import { replaceFile } from '../../env/replace-file.ts';
-import { IdentityError } from '../../log/disk/identity.ts';
-import type { BrokerImage } from '../../metadata/image.ts';
-import type { Introduction } from '../../quorum/bootstrap/bootstrap.ts';
+import { PeriodicTask } from '../../base/env/periodic-task.ts';
+import type { Clock, FileSystem, Timers } from '../../base/env/ports.ts';
+import { replaceFile } from '../../base/env/replace-file.ts';
+import { IdentityError } from '../../core/log/disk/identity.ts';
+import type { BrokerImage } from '../../core/metadata/image.ts';
+import type { Introduction } from '../../core/quorum/bootstrap/bootstrap.ts';
 import {
   addressesToAsk,
   findCopy,
   hasMoved,
   listsOtherAddresses,
   type Whereabouts,
-} from '../../quorum/bootstrap/copy-check.ts';
+} from '../../core/quorum/bootstrap/copy-check.ts';
 
 /**
  * Holds the index at which the metadata log ended when the node moved together with other voters.

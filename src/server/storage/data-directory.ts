@@ -1,28 +1,32 @@
 import { dirname } from 'node:path';
-import { type GivenSettings, parseSettings } from '../../config/parse-settings.ts';
-import type { PauseStats } from '../../env/pause-watch.ts';
-import { type Env, FileError, type FileSystem, StoreLockedError } from '../../env/ports.ts';
+import { type GivenSettings, parseSettings } from '../../base/config/parse-settings.ts';
+import type { PauseStats } from '../../base/env/pause-watch.ts';
+import { type Env, FileError, type FileSystem, StoreLockedError } from '../../base/env/ports.ts';
+import { REPLACE_OR_RESTORE } from '../../base/model/damage-advice.ts';
+import type { BrokerEpoch, NodeId } from '../../base/model/ids.ts';
+import type { StateBudget } from '../../base/model/state-budget.ts';
+import { recoveryKindOf } from '../../base/rpc/recovered-cluster-id.ts';
+import type { Logger } from '../../base/telemetry/logger.ts';
+import type { Metrics } from '../../base/telemetry/metrics.ts';
 import {
   IDENTITY_ADVICE,
   type Identity,
   IdentityError,
   nameCluster,
   openIdentity,
-} from '../../log/disk/identity.ts';
-import { CHECKPOINT_FILE, IDENTITY_FILE } from '../../log/format/file-names.ts';
-import { logSettings } from '../../log/log-config.ts';
-import { LogDirectory, type LogDirectoryOwner } from '../../log/log-directory.ts';
-import type { BrokerImage } from '../../metadata/image.ts';
-import { decodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
-import { REPLACE_OR_RESTORE } from '../../model/damage-advice.ts';
-import type { BrokerEpoch, NodeId } from '../../model/ids.ts';
-import type { StateBudget } from '../../model/state-budget.ts';
-import { type MetadataMachine, MetadataQuorum, NO_PEERS } from '../../quorum/metadata-quorum.ts';
-import { quorumSettings } from '../../quorum/quorum-config.ts';
-import { DamagedMetadataError } from '../../quorum/storage/damaged-metadata-error.ts';
-import { recoveryKindOf } from '../../rpc/recovered-cluster-id.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import type { Metrics } from '../../telemetry/metrics.ts';
+} from '../../core/log/disk/identity.ts';
+import { CHECKPOINT_FILE, IDENTITY_FILE } from '../../core/log/format/file-names.ts';
+import { logSettings } from '../../core/log/log-config.ts';
+import { LogDirectory, type LogDirectoryOwner } from '../../core/log/log-directory.ts';
+import type { BrokerImage } from '../../core/metadata/image.ts';
+import { decodeMetadataRecord } from '../../core/metadata/metadata-record-codec.ts';
+import {
+  type MetadataMachine,
+  MetadataQuorum,
+  NO_PEERS,
+} from '../../core/quorum/metadata-quorum.ts';
+import { quorumSettings } from '../../core/quorum/quorum-config.ts';
+import { DamagedMetadataError } from '../../core/quorum/storage/damaged-metadata-error.ts';
 import { stateBudgetOf } from '../state-config.ts';
 import { checkRefused, refuseOlderCopy } from './older-copy.ts';
 

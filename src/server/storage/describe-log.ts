@@ -1,9 +1,9 @@
-import type { TopicLogConfig } from '../../log/topic-config.ts';
-import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
-import { firstLeaderEpoch } from '../../metadata/recovery-gaps.ts';
-import { isHiddenName, topicIdIn } from '../../model/hidden-name.ts';
-import type { TopicId, TopicPartition } from '../../model/ids.ts';
-import { logConfigOf } from '../../replication/dynamic-settings.ts';
+import { isHiddenName, topicIdIn } from '../../base/model/hidden-name.ts';
+import type { TopicId, TopicPartition } from '../../base/model/ids.ts';
+import type { TopicLogConfig } from '../../core/log/topic-config.ts';
+import type { MetadataImage, TopicImage } from '../../core/metadata/image.ts';
+import { firstLeaderEpoch } from '../../core/metadata/recovery-gaps.ts';
+import { logConfigOf } from '../../core/replication/dynamic-settings.ts';
 
 /**
  * Gives the topic settings for a log that was found on disk, or the reason why the metadata have

@@ -1,7 +1,7 @@
-import type { Log } from '../../log/log.ts';
-import type { MetadataImage } from '../../metadata/image.ts';
-import { RESTORE_ALONE } from '../../model/damage-advice.ts';
-import { partitionName } from '../../model/ids.ts';
+import { RESTORE_ALONE } from '../../base/model/damage-advice.ts';
+import { partitionName } from '../../base/model/ids.ts';
+import type { Log } from '../../core/log/log.ts';
+import type { MetadataImage } from '../../core/metadata/image.ts';
 
 /** The node has caught up with its quorum before the check, so the fault is not this node's. */
 const IN_CLUSTER =

@@ -1,9 +1,9 @@
-import type { FileSystem } from '../../env/ports.ts';
-import { replaceFile } from '../../env/replace-file.ts';
-import { IdentityError } from '../../log/disk/identity.ts';
-import type { BrokerImage } from '../../metadata/image.ts';
-import { replaceOrRepair } from '../../model/damage-advice.ts';
-import type { BrokerEpoch } from '../../model/ids.ts';
+import type { FileSystem } from '../../base/env/ports.ts';
+import { replaceFile } from '../../base/env/replace-file.ts';
+import { replaceOrRepair } from '../../base/model/damage-advice.ts';
+import type { BrokerEpoch } from '../../base/model/ids.ts';
+import { IdentityError } from '../../core/log/disk/identity.ts';
+import type { BrokerImage } from '../../core/metadata/image.ts';
 
 const FILE = 'older-copy';
 

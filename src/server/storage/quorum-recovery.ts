@@ -1,20 +1,20 @@
-import { logChecksums } from '../../controller/log-checksums.ts';
-import { encodedRecords, replayEncoded } from '../../controller/metadata-replica.ts';
-import { recoverImage } from '../../controller/recover-image.ts';
-import type { Env } from '../../env/ports.ts';
-import { readIdentity } from '../../log/disk/identity.ts';
-import { emptyImage, type MetadataImage, topicsByName } from '../../metadata/image.ts';
-import { EPOCH_GAP, POSITION_GAP } from '../../metadata/recovery-gaps.ts';
-import { leaderEpoch, type NodeId, partitionName } from '../../model/ids.ts';
-import { encodeSnapshot } from '../../quorum/peers/snapshot-chunks.ts';
-import { type Configuration, isVoter, type Member } from '../../raft/configuration.ts';
-import type { Position } from '../../raft/entry.ts';
+import type { Env } from '../../base/env/ports.ts';
+import { leaderEpoch, type NodeId, partitionName } from '../../base/model/ids.ts';
 import {
   type RecoveryKind,
   recoveredClusterId,
   recoveryKindOf,
-} from '../../rpc/recovered-cluster-id.ts';
-import { silentLogger } from '../../telemetry/logger.ts';
+} from '../../base/rpc/recovered-cluster-id.ts';
+import { silentLogger } from '../../base/telemetry/logger.ts';
+import { logChecksums } from '../../core/controller/log-checksums.ts';
+import { encodedRecords, replayEncoded } from '../../core/controller/metadata-replica.ts';
+import { recoverImage } from '../../core/controller/recover-image.ts';
+import { readIdentity } from '../../core/log/disk/identity.ts';
+import { emptyImage, type MetadataImage, topicsByName } from '../../core/metadata/image.ts';
+import { EPOCH_GAP, POSITION_GAP } from '../../core/metadata/recovery-gaps.ts';
+import { encodeSnapshot } from '../../core/quorum/peers/snapshot-chunks.ts';
+import { type Configuration, isVoter, type Member } from '../../core/raft/configuration.ts';
+import type { Position } from '../../core/raft/entry.ts';
 import { controllerFeatures } from '../wiring/controller-features.ts';
 import { DataDirectory } from './data-directory.ts';
 

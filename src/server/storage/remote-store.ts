@@ -1,11 +1,11 @@
 import process from 'node:process';
-import { fileText } from '../../config/file-text.ts';
-import { SettingError } from '../../config/setting.ts';
-import { type Env, FileError } from '../../env/ports.ts';
-import { systemFiles } from '../../env/system-files.ts';
-import { type Store, StoreError } from '../../object-store/store.ts';
-import type { Logger } from '../../telemetry/logger.ts';
-import { type TierConfig, tierSettings } from '../../tier/tier-config.ts';
+import { fileText } from '../../base/config/file-text.ts';
+import { SettingError } from '../../base/config/setting.ts';
+import { type Env, FileError } from '../../base/env/ports.ts';
+import { systemFiles } from '../../base/env/system-files.ts';
+import { type Store, StoreError } from '../../base/object-store/store.ts';
+import type { Logger } from '../../base/telemetry/logger.ts';
+import { type TierConfig, tierSettings } from '../../features/tiers/tier-config.ts';
 
 /**
  * Opens the bucket of tiered storage without asking it, so a node starts while it is away.
@@ -17,7 +17,7 @@ export async function openBucket(
   env: Env,
   logger: Logger,
 ): Promise<Store> {
-  const { openRemoteStore } = await import('../../object-store/open-store.ts');
+  const { openRemoteStore } = await import('../../base/object-store/open-store.ts');
   try {
     // A node in a test has its data in memory, but the key and the folder are real.
     const key =

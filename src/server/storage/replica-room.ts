@@ -1,7 +1,7 @@
-import type { MetadataImage } from '../../metadata/image.ts';
-import { replicaCounts } from '../../metadata/replica-counts.ts';
-import { mostOpenedReplicas } from '../../model/fixed-costs.ts';
-import type { NodeId } from '../../model/ids.ts';
+import { mostOpenedReplicas } from '../../base/model/fixed-costs.ts';
+import type { NodeId } from '../../base/model/ids.ts';
+import type { MetadataImage } from '../../core/metadata/image.ts';
+import { replicaCounts } from '../../core/metadata/replica-counts.ts';
 
 /**
  * Why a node would run out of memory if it opened its logs; undefined if it would not.

@@ -1,13 +1,17 @@
-import type { BrokerFeatures, GrowthCheck } from '../../broker/broker-services.ts';
-import type { FeatureContext, FeatureServices } from '../../broker/feature-services.ts';
-import type { PolicyOf } from '../../broker/produce/write-policy.ts';
-import { findStarts } from '../../broker/share/queue-leaders.ts';
-import { Erasing } from '../../broker/use-cases/erasing.ts';
-import { brokenOrders, jobCounter, orderedQueuesOf } from '../../broker/use-cases/key-orders.ts';
-import { checkNotTakenOver } from '../../broker/use-cases/queue-starts.ts';
-import { checkHolds } from '../../broker/use-cases/retention-holds.ts';
-import { onTopic } from '../../broker/use-cases/rights.ts';
-import { strandedSchedules } from '../../broker/use-cases/stranded-schedules.ts';
+import type { BrokerFeatures, GrowthCheck } from '../../core/broker/broker-services.ts';
+import type { PolicyOf } from '../../core/broker/produce/write-policy.ts';
+import { onTopic } from '../../core/broker/use-cases/rights.ts';
+import { Erasing } from '../../features/event-stores/use-cases/erasing.ts';
+import type { FeatureContext, FeatureServices } from '../../features/feature-services.ts';
+import { findStarts } from '../../features/queues/broker/share/queue-leaders.ts';
+import {
+  brokenOrders,
+  jobCounter,
+  orderedQueuesOf,
+} from '../../features/queues/use-cases/key-orders.ts';
+import { checkNotTakenOver } from '../../features/queues/use-cases/queue-starts.ts';
+import { checkHolds } from '../../features/queues/use-cases/retention-holds.ts';
+import { strandedSchedules } from '../../features/schedules/use-cases/stranded-schedules.ts';
 
 export const brokerFeatures = ({
   queues,

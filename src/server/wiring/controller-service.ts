@@ -1,20 +1,20 @@
+import type { AdminMethods, BackupMethods } from '../../base/rpc/api/services.ts';
+import { forwardedCaller } from '../../base/rpc/callers.ts';
+import type { ControllerService } from '../../base/rpc/generated/varve/internal/v1/controller.ts';
+import type { HandlerTable, MessageCodec, Method } from '../../base/rpc/method.ts';
+import {
+  type MethodsOf,
+  type RequestBudget,
+  reflectedMethods,
+} from '../../base/rpc/protobuf/proto-codec.ts';
 import type {
   ArgumentsOf,
   ControllerNode,
   OperationName,
   ResultOf,
-} from '../../controller/api/controller-api.ts';
-import { type Mapping, mappings } from '../../controller/api/controller-mappings.ts';
-import { contextOf } from '../../controller/api/rehearsing-node.ts';
-import type { AdminMethods, BackupMethods } from '../../rpc/api/services.ts';
-import { forwardedCaller } from '../../rpc/callers.ts';
-import type { ControllerService } from '../../rpc/generated/varve/internal/v1/controller.ts';
-import type { HandlerTable, MessageCodec, Method } from '../../rpc/method.ts';
-import {
-  type MethodsOf,
-  type RequestBudget,
-  reflectedMethods,
-} from '../../rpc/protobuf/proto-codec.ts';
+} from '../../core/controller/api/controller-api.ts';
+import { type Mapping, mappings } from '../../core/controller/api/controller-mappings.ts';
+import { contextOf } from '../../core/controller/api/rehearsing-node.ts';
 import { mapOperations } from './operations.ts';
 
 const MIB = 1024 * 1024;

@@ -1,12 +1,12 @@
-import type { ControllerApi, ControllerNode } from '../../controller/api/controller-api.ts';
-import { Forwarding, type ForwardingDeps } from '../../controller/api/forwarding.ts';
-import { contextOf } from '../../controller/api/rehearsing-node.ts';
-import { withTimeout } from '../../env/abortable.ts';
-import { type Caller, nodeCaller } from '../../model/caller.ts';
-import { ApiError, Errors } from '../../model/errors.ts';
-import type { NodeId } from '../../model/ids.ts';
-import { onBehalfOf } from '../../rpc/callers.ts';
-import type { Method } from '../../rpc/method.ts';
+import { withTimeout } from '../../base/env/abortable.ts';
+import { type Caller, nodeCaller } from '../../base/model/caller.ts';
+import { ApiError, Errors } from '../../base/model/errors.ts';
+import type { NodeId } from '../../base/model/ids.ts';
+import { onBehalfOf } from '../../base/rpc/callers.ts';
+import type { Method } from '../../base/rpc/method.ts';
+import type { ControllerApi, ControllerNode } from '../../core/controller/api/controller-api.ts';
+import { Forwarding, type ForwardingDeps } from '../../core/controller/api/forwarding.ts';
+import { contextOf } from '../../core/controller/api/rehearsing-node.ts';
 import { controllerMethods } from './controller-service.ts';
 import { mapOperations } from './operations.ts';
 

@@ -1,51 +1,54 @@
-import { applyAccessFile } from '../../controller/access/access-file.ts';
-import { createRequestedAcls, deleteAcls } from '../../controller/access/acls.ts';
-import { alterQuotas } from '../../controller/access/quotas.ts';
-import { alterUsers } from '../../controller/access/users.ts';
+import { askedBy } from '../../base/model/caller.ts';
+import { applyAccessFile } from '../../core/controller/access/access-file.ts';
+import { createRequestedAcls, deleteAcls } from '../../core/controller/access/acls.ts';
+import { alterQuotas } from '../../core/controller/access/quotas.ts';
+import { alterUsers } from '../../core/controller/access/users.ts';
 import type {
   ArgumentsOf,
   Operation,
   OperationName,
   ResultOf,
-} from '../../controller/api/controller-api.ts';
-import { allocateProducerIds } from '../../controller/brokers/allocate-producer-ids.ts';
+} from '../../core/controller/api/controller-api.ts';
+import { allocateProducerIds } from '../../core/controller/brokers/allocate-producer-ids.ts';
 import {
   changeVoters,
   giveUpNode,
   registerNode,
   removeNode,
   removeVoter,
-} from '../../controller/brokers/node-replacement.ts';
-import { changeIsr } from '../../controller/partitions/change-isr.ts';
-import { type ElectionRequest, electLeaders } from '../../controller/partitions/elect-leaders.ts';
-import { handOver } from '../../controller/partitions/hand-over.ts';
-import { reassignPartitions } from '../../controller/partitions/reassign-partitions.ts';
-import { recreatePartition } from '../../controller/partitions/recreate-partition.ts';
-import { changeTiers } from '../../controller/partitions/tiers.ts';
-import { alterQueue } from '../../controller/queues/alter-queue.ts';
-import { createQueue, deleteQueue, resetQueue } from '../../controller/queues/queues.ts';
-import { noteSettledLetters } from '../../controller/queues/settle-dead-letters.ts';
-import { changeShareGroup } from '../../controller/queues/share-groups.ts';
-import { alterBrokerConfigs } from '../../controller/settings/alter-broker-configs.ts';
-import { alterGroupConfigs } from '../../controller/settings/alter-group-configs.ts';
-import { upgradeCluster } from '../../controller/settings/feature-levels.ts';
-import { takeControllerFile, takeNodeFile } from '../../controller/settings/node-files.ts';
+} from '../../core/controller/brokers/node-replacement.ts';
+import { changeIsr } from '../../core/controller/partitions/change-isr.ts';
+import {
+  type ElectionRequest,
+  electLeaders,
+} from '../../core/controller/partitions/elect-leaders.ts';
+import { handOver } from '../../core/controller/partitions/hand-over.ts';
+import { reassignPartitions } from '../../core/controller/partitions/reassign-partitions.ts';
+import { recreatePartition } from '../../core/controller/partitions/recreate-partition.ts';
+import { alterBrokerConfigs } from '../../core/controller/settings/alter-broker-configs.ts';
+import { alterGroupConfigs } from '../../core/controller/settings/alter-group-configs.ts';
+import { upgradeCluster } from '../../core/controller/settings/feature-levels.ts';
+import { takeControllerFile, takeNodeFile } from '../../core/controller/settings/node-files.ts';
 import {
   alterTopicConfigs,
   createPartitions,
   deleteTopics,
-} from '../../controller/topics/change-topics.ts';
-import { createTopics } from '../../controller/topics/create-topics.ts';
-import { purgeTopics, undeleteTopic } from '../../controller/topics/deleted-topics.ts';
-import { noteGrowthEnds } from '../../controller/topics/growths.ts';
+} from '../../core/controller/topics/change-topics.ts';
+import { createTopics } from '../../core/controller/topics/create-topics.ts';
+import { purgeTopics, undeleteTopic } from '../../core/controller/topics/deleted-topics.ts';
+import { noteGrowthEnds } from '../../core/controller/topics/growths.ts';
 import {
   beginRestore,
   finishRestore,
   noteBackup,
   restoreMetadata,
-} from '../../controller/topics/restore.ts';
-import { changeStandby } from '../../controller/topics/standby.ts';
-import { askedBy } from '../../model/caller.ts';
+} from '../../features/backup/controller/restore.ts';
+import { changeStandby } from '../../features/backup/controller/standby.ts';
+import { alterQueue } from '../../features/queues/controller/alter-queue.ts';
+import { createQueue, deleteQueue, resetQueue } from '../../features/queues/controller/queues.ts';
+import { noteSettledLetters } from '../../features/queues/controller/settle-dead-letters.ts';
+import { changeShareGroup } from '../../features/queues/controller/share-groups.ts';
+import { changeTiers } from '../../features/tiers/controller/tiers.ts';
 
 function electionText({ isUnclean, withoutWitness }: ElectionRequest): string {
   if (withoutWitness) return 'going on without a witness';

@@ -13,14 +13,14 @@ import {
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parse } from 'yaml';
+import { parseAddress } from '../../../src/base/rpc/address.ts';
+import { backupMethods } from '../../../src/base/rpc/api/services.ts';
 import { channelsOf } from '../../../src/client/client.ts';
 import {
   type Client,
   connect as connectClient,
   type Transaction,
 } from '../../../src/client/main.ts';
-import { parseAddress } from '../../../src/rpc/address.ts';
-import { backupMethods } from '../../../src/rpc/api/services.ts';
 import { issue } from '../../support/certificates.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
 import { readPage } from '../../support/examples.ts';

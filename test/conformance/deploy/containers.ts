@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers';
 import { parseEnv } from 'node:util';
 import { parseAllDocuments } from 'yaml';
 import { NamespaceWires } from '../../../bench/cluster/wires.ts';
-import { newKey } from '../../../src/object-store/age-key.ts';
+import { newKey } from '../../../src/base/object-store/age-key.ts';
 import { startBroker } from '../../../src/testing/main.ts';
 import { freePort } from '../../support/ports.ts';
 import { MissingToolchainError, type Suite } from '../check.ts';

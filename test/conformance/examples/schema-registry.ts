@@ -1,7 +1,7 @@
 import { strictEqual } from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { schemaIdOf } from '../../../src/model/schema-id.ts';
+import { schemaIdOf } from '../../../src/base/model/schema-id.ts';
 import { startBroker } from '../../../src/testing/main.ts';
 import { example, root } from '../../support/examples.ts';
 import type { Suite } from '../check.ts';

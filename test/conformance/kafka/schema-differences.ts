@@ -1,6 +1,6 @@
-import type { Api } from '../../../src/kafka/api.ts';
-import type { Field, Fields } from '../../../src/kafka/fields.ts';
-import { includes, type VersionRange, versions } from '../../../src/kafka/versions.ts';
+import type { Api } from '../../../src/api/kafka/api.ts';
+import type { Field, Fields } from '../../../src/api/kafka/fields.ts';
+import { includes, type VersionRange, versions } from '../../../src/api/kafka/versions.ts';
 import type { FieldDefinition, MessageDefinition } from './message-definition.ts';
 
 /** A field in one version of a message, in words that can be compared. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
+import { forEachLimited } from '../../../src/base/env/concurrency.ts';
 import type { Client } from '../../../src/client/api/client.ts';
-import { forEachLimited } from '../../../src/env/concurrency.ts';
 
 const KEY_EVENTS = 100;
 const EVENT_BYTES = 5_000;

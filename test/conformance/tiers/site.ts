@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { Decrypter, generateX25519Identity } from 'age-encryption';
+import type { Store } from '../../../src/base/object-store/store.ts';
 import type { Client } from '../../../src/client/main.ts';
-import type { Store } from '../../../src/object-store/store.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
 import { MissingToolchainError } from '../check.ts';
 import { execute } from '../command.ts';

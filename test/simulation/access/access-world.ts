@@ -1,10 +1,10 @@
+import { adminMethods } from '../../../src/base/rpc/api/services.ts';
+import { errorOfRpcStatus } from '../../../src/base/rpc/error-message.ts';
+import { call } from '../../../src/base/rpc/method.ts';
+import { RpcError } from '../../../src/base/rpc/transport.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { openClient } from '../../../src/client/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import { adminMethods } from '../../../src/rpc/api/services.ts';
-import { errorOfRpcStatus } from '../../../src/rpc/error-message.ts';
-import { call } from '../../../src/rpc/method.ts';
-import { RpcError } from '../../../src/rpc/transport.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 

@@ -1,6 +1,6 @@
-import { groupMethods } from '../../../src/rpc/api/services.ts';
-import type { JoinRequest, JoinResponse } from '../../../src/rpc/generated/varve/v1/group.ts';
-import type { MessageStream, StreamEvents, Transport } from '../../../src/rpc/transport.ts';
+import { groupMethods } from '../../../src/base/rpc/api/services.ts';
+import type { JoinRequest, JoinResponse } from '../../../src/base/rpc/generated/varve/v1/group.ts';
+import type { MessageStream, StreamEvents, Transport } from '../../../src/base/rpc/transport.ts';
 import type { Ownership } from '../group-history.ts';
 import type { Scene } from './scene.ts';
 

@@ -1,8 +1,8 @@
+import type { Transport } from '../../../src/base/rpc/transport.ts';
 import type { Client, ClientOptions } from '../../../src/client/api/client.ts';
 import { openClient } from '../../../src/client/client.ts';
 import type { ClientEnv } from '../../../src/client/client-env.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import type { Transport } from '../../../src/rpc/transport.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import type { History } from '../history.ts';
 

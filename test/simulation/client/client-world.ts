@@ -1,10 +1,10 @@
+import { delay } from '../../../src/base/env/abortable.ts';
+import type { Env } from '../../../src/base/env/ports.ts';
+import type { Transport } from '../../../src/base/rpc/transport.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { openClient } from '../../../src/client/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { warningLogger } from '../../../src/client/warnings.ts';
-import { delay } from '../../../src/env/abortable.ts';
-import type { Env } from '../../../src/env/ports.ts';
-import type { Transport } from '../../../src/rpc/transport.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 import { SimulatedMachine } from '../env/simulated-env.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';

@@ -1,11 +1,11 @@
-import { partitionName } from '../../../src/model/ids.ts';
-import { groupMethods } from '../../../src/rpc/api/services.ts';
+import { partitionName } from '../../../src/base/model/ids.ts';
+import { groupMethods } from '../../../src/base/rpc/api/services.ts';
 import type {
   Channel,
   MessageStream,
   StreamEvents,
   Transport,
-} from '../../../src/rpc/transport.ts';
+} from '../../../src/base/rpc/transport.ts';
 import type { Member } from './client-history.ts';
 import type { ClientWorld } from './client-world.ts';
 

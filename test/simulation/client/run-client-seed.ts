@@ -1,4 +1,4 @@
-import { partitionName } from '../../../src/model/ids.ts';
+import { partitionName } from '../../../src/base/model/ids.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import type { SeedOutcome } from '../seed-suite.ts';
 import type { ClientFault, ClientPlan } from './client-plan.ts';

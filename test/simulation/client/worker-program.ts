@@ -1,8 +1,8 @@
+import { partitionName, type TopicPartition } from '../../../src/base/model/ids.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import type { GroupConsumer } from '../../../src/client/api/group.ts';
 import type { ConsumerRecord } from '../../../src/client/api/records.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import { partitionName, type TopicPartition } from '../../../src/model/ids.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import type { Member, Work } from './client-history.ts';
 import { type ClientWorld, isPassing, type Process } from './client-world.ts';

@@ -1,7 +1,7 @@
+import { partitionName } from '../../../src/base/model/ids.ts';
 import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import { partitionName } from '../../../src/model/ids.ts';
 import { type ClientWorld, Process } from './client-world.ts';
 
 /** Grows, and loses records on request. */

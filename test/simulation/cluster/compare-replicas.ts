@@ -1,17 +1,17 @@
 import { isDeepStrictEqual } from 'node:util';
-import { MemoryFiles } from '../../../src/env/memory-files.ts';
+import { MemoryFiles } from '../../../src/base/env/memory-files.ts';
+import { partitionName } from '../../../src/base/model/ids.ts';
+import { snapshotTableOf } from '../../../src/base/model/snapshot-table.ts';
 import {
   decodeCheckpoints,
   type LogCheckpoint,
   localStartOf,
-} from '../../../src/log/format/checkpoints.ts';
-import { CHECKPOINT_FILE } from '../../../src/log/format/file-names.ts';
-import { readBatches } from '../../../src/log/recovery/inspect.ts';
-import { hasReservedPrefix } from '../../../src/metadata/image.ts';
-import { partitionName } from '../../../src/model/ids.ts';
-import { snapshotTableOf } from '../../../src/model/snapshot-table.ts';
-import { BatchView } from '../../../src/records/batch-view.ts';
-import { RecordCursor } from '../../../src/records/record-cursor.ts';
+} from '../../../src/core/log/format/checkpoints.ts';
+import { CHECKPOINT_FILE } from '../../../src/core/log/format/file-names.ts';
+import { readBatches } from '../../../src/core/log/recovery/inspect.ts';
+import { hasReservedPrefix } from '../../../src/core/metadata/image.ts';
+import { BatchView } from '../../../src/core/records/batch-view.ts';
+import { RecordCursor } from '../../../src/core/records/record-cursor.ts';
 import { DATA_DIR, type ServerCluster } from '../../support/server-cluster.ts';
 
 export interface StoredRecord {

@@ -1,5 +1,5 @@
-import { decodeCheckpoints } from '../../../src/log/format/checkpoints.ts';
-import { CHECKPOINT_FILE, parseOffsetFile } from '../../../src/log/format/file-names.ts';
+import { decodeCheckpoints } from '../../../src/core/log/format/checkpoints.ts';
+import { CHECKPOINT_FILE, parseOffsetFile } from '../../../src/core/log/format/file-names.ts';
 import { DATA_DIR } from '../../support/server-cluster.ts';
 import { rotFile } from '../env/bit-rot.ts';
 import type { DiskState } from '../env/disk-state.ts';

@@ -1,9 +1,9 @@
+import { delay } from '../../../src/base/env/abortable.ts';
+import { partitionName, type TopicPartition } from '../../../src/base/model/ids.ts';
 import { orNothing } from '../../../src/client/admin/briefly.ts';
 import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import { openClient } from '../../../src/client/client.ts';
 import type { Client, HealthProblem } from '../../../src/client/main.ts';
-import { delay } from '../../../src/env/abortable.ts';
-import { partitionName, type TopicPartition } from '../../../src/model/ids.ts';
 import { recordingLogger } from '../../support/recording-logger.ts';
 import type { Violation } from '../checkers/all.ts';
 import { VOTERS } from './cluster-plan.ts';

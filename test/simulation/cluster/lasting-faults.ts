@@ -1,5 +1,5 @@
-import type { FileNode } from '../../../src/env/file-tree.ts';
-import { partitionName } from '../../../src/model/ids.ts';
+import type { FileNode } from '../../../src/base/env/file-tree.ts';
+import { partitionName } from '../../../src/base/model/ids.ts';
 import { DATA_DIR, hostOf } from '../../support/server-cluster.ts';
 import { rotFile } from '../env/bit-rot.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';

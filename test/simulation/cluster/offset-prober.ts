@@ -1,5 +1,5 @@
-import { fetchMethod } from '../../../src/rpc/api/log-service.ts';
-import { openStream } from '../../../src/rpc/method.ts';
+import { fetchMethod } from '../../../src/base/rpc/api/log-service.ts';
+import { openStream } from '../../../src/base/rpc/method.ts';
 import { type Scene, sleep } from '../actors/scene.ts';
 
 /**

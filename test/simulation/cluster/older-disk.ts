@@ -1,9 +1,9 @@
-import type { FolderNode } from '../../../src/env/file-tree.ts';
+import type { FolderNode } from '../../../src/base/env/file-tree.ts';
 import {
   CHECKPOINT_FILE,
   parseFolder,
   parseJournalFile,
-} from '../../../src/log/format/file-names.ts';
+} from '../../../src/core/log/format/file-names.ts';
 import { DATA_DIR } from '../../support/server-cluster.ts';
 import type { DiskState } from '../env/disk-state.ts';
 

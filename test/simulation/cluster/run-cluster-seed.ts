@@ -1,9 +1,9 @@
 import { getEventListeners } from 'node:events';
-import { deletedTopics, isActive } from '../../../src/metadata/image.ts';
-import { nodeCaller } from '../../../src/model/caller.ts';
-import { nodeId, partitionName } from '../../../src/model/ids.ts';
-import { adminMethods } from '../../../src/rpc/api/services.ts';
-import { RpcError } from '../../../src/rpc/transport.ts';
+import { nodeCaller } from '../../../src/base/model/caller.ts';
+import { nodeId, partitionName } from '../../../src/base/model/ids.ts';
+import { adminMethods } from '../../../src/base/rpc/api/services.ts';
+import { RpcError } from '../../../src/base/rpc/transport.ts';
+import { deletedTopics, isActive } from '../../../src/core/metadata/image.ts';
 import { hostOf, type ServerCluster } from '../../support/server-cluster.ts';
 import { type Violation, violationsOf } from '../checkers/all.ts';
 import { ClusterFaults } from './cluster-faults.ts';

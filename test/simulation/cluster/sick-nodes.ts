@@ -1,6 +1,6 @@
-import type { FileNode } from '../../../src/env/file-tree.ts';
-import { liveTopics } from '../../../src/metadata/image.ts';
-import { minInSyncOf } from '../../../src/metadata/topic-safety.ts';
+import type { FileNode } from '../../../src/base/env/file-tree.ts';
+import { liveTopics } from '../../../src/core/metadata/image.ts';
+import { minInSyncOf } from '../../../src/core/metadata/topic-safety.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import type { ClusterPlan, PlannedFault } from './cluster-plan.ts';
 import type { ClusterWorld } from './cluster-world.ts';

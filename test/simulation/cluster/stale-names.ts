@@ -1,6 +1,6 @@
-import { liveTopics } from '../../../src/metadata/image.ts';
-import { adminMethods } from '../../../src/rpc/api/services.ts';
-import { call } from '../../../src/rpc/method.ts';
+import { adminMethods } from '../../../src/base/rpc/api/services.ts';
+import { call } from '../../../src/base/rpc/method.ts';
+import { liveTopics } from '../../../src/core/metadata/image.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import { NameService } from '../name-service.ts';

@@ -1,8 +1,8 @@
+import { isWarning } from '../../../src/base/model/problems.ts';
 import { orNothing } from '../../../src/client/admin/briefly.ts';
 import type { HealthProblem } from '../../../src/client/main.ts';
-import { liveTopics, type MetadataImage } from '../../../src/metadata/image.ts';
-import { minInSyncOf } from '../../../src/metadata/topic-safety.ts';
-import { isWarning } from '../../../src/model/problems.ts';
+import { liveTopics, type MetadataImage } from '../../../src/core/metadata/image.ts';
+import { minInSyncOf } from '../../../src/core/metadata/topic-safety.ts';
 import { connected } from '../actors/scene.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import type { ClusterWorld } from './cluster-world.ts';

@@ -1,4 +1,4 @@
-import { nodeId } from '../../../src/model/ids.ts';
+import { nodeId } from '../../../src/base/model/ids.ts';
 import type { ClusterPlan } from './cluster-plan.ts';
 import type { ClusterWorld } from './cluster-world.ts';
 

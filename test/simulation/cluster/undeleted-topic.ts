@@ -1,8 +1,8 @@
+import type { TopicId } from '../../../src/base/model/ids.ts';
 import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import { emptyImage, type MetadataImage, topicByName } from '../../../src/metadata/image.ts';
-import type { TopicId } from '../../../src/model/ids.ts';
+import { emptyImage, type MetadataImage, topicByName } from '../../../src/core/metadata/image.ts';
 import { answered, connected, type Scene, sleep } from '../actors/scene.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import type { ClusterWorld } from './cluster-world.ts';

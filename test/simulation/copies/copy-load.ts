@@ -1,6 +1,6 @@
 import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import { planCopy, StoreCopy } from '../../../src/operations/stores/copy-store.ts';
+import { planCopy, StoreCopy } from '../../../src/tools/operations/stores/copy-store.ts';
 import { answered, connected, type Scene, sleep } from '../actors/scene.ts';
 import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';

@@ -1,17 +1,17 @@
-import { CorruptError } from '../../../src/codec/reader.ts';
-import { MemoryFiles } from '../../../src/env/memory-files.ts';
-import type { Log } from '../../../src/log/log.ts';
-import type { LogDirectory } from '../../../src/log/log-directory.ts';
-import { verifyFolder } from '../../../src/log/recovery/inspect.ts';
-import { isCompacted, type TopicLogConfig } from '../../../src/log/topic-config.ts';
+import { CorruptError } from '../../../src/base/codec/reader.ts';
+import { MemoryFiles } from '../../../src/base/env/memory-files.ts';
 import {
   leaderEpoch,
   partitionName,
   type TopicId,
   type TopicPartition,
-} from '../../../src/model/ids.ts';
-import { BatchView } from '../../../src/records/batch-view.ts';
-import { RecordCursor } from '../../../src/records/record-cursor.ts';
+} from '../../../src/base/model/ids.ts';
+import type { Log } from '../../../src/core/log/log.ts';
+import type { LogDirectory } from '../../../src/core/log/log-directory.ts';
+import { verifyFolder } from '../../../src/core/log/recovery/inspect.ts';
+import { isCompacted, type TopicLogConfig } from '../../../src/core/log/topic-config.ts';
+import { BatchView } from '../../../src/core/records/batch-view.ts';
+import { RecordCursor } from '../../../src/core/records/record-cursor.ts';
 import type { SimulatedMachine } from '../env/simulated-env.ts';
 import type { CrashKind } from './explorer.ts';
 

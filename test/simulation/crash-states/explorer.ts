@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { FolderNode } from '../../../src/env/file-tree.ts';
+import type { FolderNode } from '../../../src/base/env/file-tree.ts';
 import type { DiskState } from '../env/disk-state.ts';
 import { EveryFate, nothingArrives, RandomFate } from '../env/fate.ts';
 import { SimulatedMachine, simulatedEnv } from '../env/simulated-env.ts';

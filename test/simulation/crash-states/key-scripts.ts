@@ -1,8 +1,8 @@
-import { delay } from '../../../src/env/abortable.ts';
-import { offsetOf } from '../../../src/log/derived/keys/entries.ts';
-import type { Log } from '../../../src/log/log.ts';
-import { type LeaderEpoch, leaderEpoch, offset } from '../../../src/model/ids.ts';
-import { splitBatches } from '../../../src/records/validate-batch.ts';
+import { delay } from '../../../src/base/env/abortable.ts';
+import { type LeaderEpoch, leaderEpoch, offset } from '../../../src/base/model/ids.ts';
+import { offsetOf } from '../../../src/core/log/derived/keys/entries.ts';
+import type { Log } from '../../../src/core/log/log.ts';
+import { splitBatches } from '../../../src/core/records/validate-batch.ts';
 import {
   FOLDER,
   keyedBatch,
@@ -11,7 +11,7 @@ import {
   ROOT,
   recordsIn,
   topicPartition,
-} from '../../unit/log/log-world.ts';
+} from '../../unit/core/log/log-world.ts';
 import type { SimulatedMachine } from '../env/simulated-env.ts';
 import type { CrashScript, Subject } from './explorer.ts';
 

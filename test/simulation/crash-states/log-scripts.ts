@@ -1,4 +1,4 @@
-import { JOURNAL } from '../../unit/log/log-world.ts';
+import { JOURNAL } from '../../unit/core/log/log-world.ts';
 import { DiskInspection } from '../disk-inspection.ts';
 import type { SimulatedMachine } from '../env/simulated-env.ts';
 import {

@@ -1,7 +1,3 @@
-import type { Log } from '../../../src/log/log.ts';
-import type { LogConfig } from '../../../src/log/log-config.ts';
-import { LogDirectory } from '../../../src/log/log-directory.ts';
-import { isCompacted, type TopicLogConfig } from '../../../src/log/topic-config.ts';
 import {
   leaderEpoch,
   offset,
@@ -9,10 +5,14 @@ import {
   type TopicId,
   type TopicPartition,
   topicId,
-} from '../../../src/model/ids.ts';
-import type { StateLimits } from '../../../src/model/state-budget.ts';
-import { noMetrics } from '../../../src/telemetry/no-metrics.ts';
-import { brokerConfig, budgetOf, makeBatch, smallTopic } from '../../unit/log/log-world.ts';
+} from '../../../src/base/model/ids.ts';
+import type { StateLimits } from '../../../src/base/model/state-budget.ts';
+import { noMetrics } from '../../../src/base/telemetry/no-metrics.ts';
+import type { Log } from '../../../src/core/log/log.ts';
+import type { LogConfig } from '../../../src/core/log/log-config.ts';
+import { LogDirectory } from '../../../src/core/log/log-directory.ts';
+import { isCompacted, type TopicLogConfig } from '../../../src/core/log/topic-config.ts';
+import { brokerConfig, budgetOf, makeBatch, smallTopic } from '../../unit/core/log/log-world.ts';
 import type { SimulatedMachine } from '../env/simulated-env.ts';
 import {
   checkDirectory,

@@ -1,5 +1,5 @@
-import { bootstrapRecords } from '../../../src/metadata/bootstrap-records.ts';
-import { nodeId } from '../../../src/model/ids.ts';
+import { nodeId } from '../../../src/base/model/ids.ts';
+import { bootstrapRecords } from '../../../src/core/metadata/bootstrap-records.ts';
 import { LoneQuorum } from '../../support/lone-quorum.ts';
 import { realLogger } from '../../support/real-logger.ts';
 import type { SimulatedMachine } from '../env/simulated-env.ts';

@@ -1,4 +1,4 @@
-import { isCompacted } from '../../../src/log/topic-config.ts';
+import { isCompacted } from '../../../src/core/log/topic-config.ts';
 import type { SimulatedMachine } from '../env/simulated-env.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import { type ExpectedLog, ViolationError } from './expected-logs.ts';

@@ -1,11 +1,11 @@
 import { deepStrictEqual, ok } from 'node:assert';
-import { delay } from '../../../src/env/abortable.ts';
-import { offsetOf } from '../../../src/log/derived/keys/entries.ts';
-import { CHECKPOINT_FILE } from '../../../src/log/format/file-names.ts';
-import type { Log } from '../../../src/log/log.ts';
-import { leaderEpoch, offset, producerId } from '../../../src/model/ids.ts';
-import type { Partition } from '../../../src/replication/partition.ts';
-import { ReplicaSnapshotCopy } from '../../../src/replication/replica-snapshots.ts';
+import { delay } from '../../../src/base/env/abortable.ts';
+import { leaderEpoch, offset, producerId } from '../../../src/base/model/ids.ts';
+import { offsetOf } from '../../../src/core/log/derived/keys/entries.ts';
+import { CHECKPOINT_FILE } from '../../../src/core/log/format/file-names.ts';
+import type { Log } from '../../../src/core/log/log.ts';
+import type { Partition } from '../../../src/core/replication/partition.ts';
+import { ReplicaSnapshotCopy } from '../../../src/core/replication/replica-snapshots.ts';
 import {
   keyedBatch,
   LogWorld,
@@ -13,7 +13,7 @@ import {
   ROOT,
   recordsIn,
   topicPartition,
-} from '../../unit/log/log-world.ts';
+} from '../../unit/core/log/log-world.ts';
 import { SimulatedMachine } from '../env/simulated-env.ts';
 
 const EVERYTHING = { from: 0, to: Number.MAX_SAFE_INTEGER, isBackwards: false, limit: 1_000 };

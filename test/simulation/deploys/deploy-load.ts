@@ -1,8 +1,8 @@
+import { delay } from '../../../src/base/env/abortable.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { warningLogger } from '../../../src/client/warnings.ts';
-import { delay } from '../../../src/env/abortable.ts';
-import { QUEUE_STATE_TOPIC } from '../../../src/metadata/queues.ts';
-import { planCopy, StoreCopy } from '../../../src/operations/stores/copy-store.ts';
+import { QUEUE_STATE_TOPIC } from '../../../src/core/metadata/queues.ts';
+import { planCopy, StoreCopy } from '../../../src/tools/operations/stores/copy-store.ts';
 import { MemoryDatabase } from '../../support/memory-database.ts';
 import { connected } from '../actors/scene.ts';
 import type { Violation } from '../checkers/all.ts';

@@ -1,8 +1,8 @@
+import { delay } from '../../../src/base/env/abortable.ts';
+import type { Timers } from '../../../src/base/env/ports.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import type { DatabaseStore } from '../../../src/client/api/projection.ts';
 import { json } from '../../../src/client/serializer.ts';
-import { delay } from '../../../src/env/abortable.ts';
-import type { Timers } from '../../../src/env/ports.ts';
 import type { MemoryTransaction } from '../../support/memory-database.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import { type Company, passing } from '../whole/company.ts';

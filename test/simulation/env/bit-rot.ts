@@ -1,7 +1,7 @@
-import type { FileContent } from '../../../src/env/file-content.ts';
-import type { FileNode } from '../../../src/env/file-tree.ts';
-import { SortedBytes } from '../../../src/env/sorted-bytes.ts';
-import { assert } from '../../../src/model/assert.ts';
+import type { FileContent } from '../../../src/base/env/file-content.ts';
+import type { FileNode } from '../../../src/base/env/file-tree.ts';
+import { SortedBytes } from '../../../src/base/env/sorted-bytes.ts';
+import { assert } from '../../../src/base/model/assert.ts';
 import type { DiskState } from './disk-state.ts';
 import type { SimulatedRandom } from './simulated-random.ts';
 

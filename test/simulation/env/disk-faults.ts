@@ -1,4 +1,4 @@
-import type { FileNode } from '../../../src/env/file-tree.ts';
+import type { FileNode } from '../../../src/base/env/file-tree.ts';
 import type { DiskOperation } from './simulated-disk.ts';
 
 /** Something that will go wrong with operations on matching paths. */

@@ -1,6 +1,6 @@
-import { FileContent } from '../../../src/env/file-content.ts';
-import { FileNode, FileTree, FolderNode, type TreeNode } from '../../../src/env/file-tree.ts';
-import { SortedBytes } from '../../../src/env/sorted-bytes.ts';
+import { FileContent } from '../../../src/base/env/file-content.ts';
+import { FileNode, FileTree, FolderNode, type TreeNode } from '../../../src/base/env/file-tree.ts';
+import { SortedBytes } from '../../../src/base/env/sorted-bytes.ts';
 import type { Fate } from './fate.ts';
 import type { Incarnation } from './incarnation.ts';
 import { UnsyncedBatches } from './unsynced-batches.ts';

@@ -1,4 +1,4 @@
-import { assert } from '../../../src/model/assert.ts';
+import { assert } from '../../../src/base/model/assert.ts';
 import type { SimulatedRandom } from './simulated-random.ts';
 
 /** Something that will happen, unless it is cancelled before. */

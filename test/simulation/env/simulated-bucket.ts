@@ -1,5 +1,5 @@
-import type { Timers } from '../../../src/env/ports.ts';
-import { type Expiry, type Store, StoreError } from '../../../src/object-store/store.ts';
+import type { Timers } from '../../../src/base/env/ports.ts';
+import { type Expiry, type Store, StoreError } from '../../../src/base/object-store/store.ts';
 import type { Scheduler } from './scheduler.ts';
 
 export interface BucketRequest {

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../src/env/ports.ts';
+import type { Clock } from '../../../src/base/env/ports.ts';
 import type { Scheduler } from './scheduler.ts';
 
 /** Where the wall clocks of all machines begin: a moment in 2026. */

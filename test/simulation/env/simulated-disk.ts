@@ -1,5 +1,5 @@
-import type { FileTree } from '../../../src/env/file-tree.ts';
-import { type Clock, FileError } from '../../../src/env/ports.ts';
+import type { FileTree } from '../../../src/base/env/file-tree.ts';
+import { type Clock, FileError } from '../../../src/base/env/ports.ts';
 import { type DiskFault, DiskFaults, LOOKS } from './disk-faults.ts';
 import { DiskState } from './disk-state.ts';
 import { type Fate, RandomFate } from './fate.ts';

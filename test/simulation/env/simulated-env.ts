@@ -1,7 +1,7 @@
 import { pbkdf2Sync } from 'node:crypto';
-import { Compression, compress } from '../../../src/codec/compression.ts';
-import type { Env } from '../../../src/env/ports.ts';
-import { assert } from '../../../src/model/assert.ts';
+import { Compression, compress } from '../../../src/base/codec/compression.ts';
+import type { Env } from '../../../src/base/env/ports.ts';
+import { assert } from '../../../src/base/model/assert.ts';
 import type { DiskState } from './disk-state.ts';
 import type { Fate } from './fate.ts';
 import { Incarnation } from './incarnation.ts';

@@ -1,5 +1,5 @@
-import type { FileNode, TreeChange } from '../../../src/env/file-tree.ts';
-import { OpenHandle } from '../../../src/env/open-handle.ts';
+import type { FileNode, TreeChange } from '../../../src/base/env/file-tree.ts';
+import { OpenHandle } from '../../../src/base/env/open-handle.ts';
 import {
   type DiskSpace,
   type File,
@@ -7,7 +7,7 @@ import {
   type FileStat,
   type FileSystem,
   type OpenMode,
-} from '../../../src/env/ports.ts';
+} from '../../../src/base/env/ports.ts';
 import type { Incarnation } from './incarnation.ts';
 import type { DiskAction, DiskOperation, SimulatedDisk } from './simulated-disk.ts';
 import type { SimulatedRandom } from './simulated-random.ts';

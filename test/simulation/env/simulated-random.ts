@@ -1,5 +1,5 @@
-import type { Random } from '../../../src/env/ports.ts';
-import { assert } from '../../../src/model/assert.ts';
+import type { Random } from '../../../src/base/env/ports.ts';
+import { assert } from '../../../src/base/model/assert.ts';
 
 /**
  * xoshiro128**, seeded through splitmix32. Not for secrets.

@@ -1,4 +1,4 @@
-import { OpenHandle } from '../../../src/env/open-handle.ts';
+import { OpenHandle } from '../../../src/base/env/open-handle.ts';
 import {
   FileError,
   type KeyValueStore,
@@ -6,7 +6,7 @@ import {
   StoreLockedError,
   type StoreOperation,
   type StoreRange,
-} from '../../../src/env/ports.ts';
+} from '../../../src/base/env/ports.ts';
 import type { DiskStore } from './disk-state.ts';
 import type { Incarnation } from './incarnation.ts';
 import type { DiskAction, DiskOperation, SimulatedDisk } from './simulated-disk.ts';

@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../../../src/env/ports.ts';
+import type { Timer, Timers } from '../../../src/base/env/ports.ts';
 import type { Incarnation } from './incarnation.ts';
 import type { Scheduler } from './scheduler.ts';
 import type { SimulatedRandom } from './simulated-random.ts';

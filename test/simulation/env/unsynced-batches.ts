@@ -1,5 +1,5 @@
-import type { StoreOperation } from '../../../src/env/ports.ts';
-import { SortedBytes } from '../../../src/env/sorted-bytes.ts';
+import type { StoreOperation } from '../../../src/base/env/ports.ts';
+import { SortedBytes } from '../../../src/base/env/sorted-bytes.ts';
 import type { Fate } from './fate.ts';
 
 /** How many batches may be lost to a damaged log file. */

@@ -1,4 +1,4 @@
-import type { FileContent } from '../../../src/env/file-content.ts';
+import type { FileContent } from '../../../src/base/env/file-content.ts';
 import type { Fate } from './fate.ts';
 
 /** What a disk writes at once; the power may fail while it does. */

@@ -4,7 +4,7 @@ import {
   setName,
   type TreeChange,
   type TreeNode,
-} from '../../../src/env/file-tree.ts';
+} from '../../../src/base/env/file-tree.ts';
 import type { Fate } from './fate.ts';
 
 const LIKELIHOODS = [0, 0.2, 0.5, 0.5, 0.8, 1];

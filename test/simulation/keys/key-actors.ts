@@ -1,6 +1,6 @@
 import type { Client } from '../../../src/client/api/client.ts';
 import type { TableView } from '../../../src/client/api/table.ts';
-import { ID_HEADER } from '../../../src/records/append-id.ts';
+import { ID_HEADER } from '../../../src/core/records/append-id.ts';
 import { type Scene, sleep } from '../actors/scene.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import type {

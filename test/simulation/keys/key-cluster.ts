@@ -1,7 +1,7 @@
+import type { KeyRead } from '../../../src/base/rpc/generated/varve/v1/key.ts';
 import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { openClient } from '../../../src/client/client.ts';
-import type { KeyRead } from '../../../src/rpc/generated/varve/v1/key.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 import type { Version } from './key-history.ts';
 import type { KeyTopic } from './key-topics.ts';

@@ -1,4 +1,4 @@
-import { partitionForKey } from '../../../src/codec/murmur2.ts';
+import { partitionForKey } from '../../../src/base/codec/murmur2.ts';
 
 /** A topic with a key index. */
 export interface KeyTopic {

@@ -1,8 +1,8 @@
+import type { KeyRead } from '../../../src/base/rpc/generated/varve/v1/key.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import type { EventStore } from '../../../src/client/api/event-store.ts';
 import type { Table } from '../../../src/client/api/table.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import type { KeyRead } from '../../../src/rpc/generated/varve/v1/key.ts';
 import type { Scene } from '../actors/scene.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import type { KeyHistory, SeenRecord, Version, Versions, Write } from './key-history.ts';

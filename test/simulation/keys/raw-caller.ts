@@ -1,4 +1,4 @@
-import { type Method, openStream } from '../../../src/rpc/method.ts';
+import { type Method, openStream } from '../../../src/base/rpc/method.ts';
 import type { Scene } from '../actors/scene.ts';
 
 /** A connection with one stream, which carries one attempt at a time. */

@@ -1,10 +1,10 @@
-import { keyMethods } from '../../../src/rpc/api/key-service.ts';
+import { keyMethods } from '../../../src/base/rpc/api/key-service.ts';
 import type {
   KeyAppended,
   KeyRead,
   KeyRecords,
   KeyVersion,
-} from '../../../src/rpc/generated/varve/v1/key.ts';
+} from '../../../src/base/rpc/generated/varve/v1/key.ts';
 import type { Append, SeenRecord, Versions } from './key-history.ts';
 import { type KeyTopic, partitionOfKey } from './key-topics.ts';
 import type { RawCaller } from './raw-caller.ts';

@@ -1,5 +1,5 @@
-import { Dispatcher } from '../../../src/broker/queues/dispatcher.ts';
-import type { QueueImage } from '../../../src/metadata/queues.ts';
+import type { QueueImage } from '../../../src/core/metadata/queues.ts';
+import { Dispatcher } from '../../../src/features/queues/broker/dispatcher.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import { type Delivery, type Moment, QUEUE, type QueueHistory } from './queue-history.ts';
 

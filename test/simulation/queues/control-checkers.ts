@@ -1,4 +1,4 @@
-import { AcknowledgeType } from '../../../src/rpc/generated/varve/v1/queue.codec.ts';
+import { AcknowledgeType } from '../../../src/base/rpc/generated/varve/v1/queue.codec.ts';
 import {
   type Checker,
   explains,

@@ -1,4 +1,4 @@
-import { AcknowledgeType } from '../../../src/rpc/generated/varve/v1/queue.codec.ts';
+import { AcknowledgeType } from '../../../src/base/rpc/generated/varve/v1/queue.codec.ts';
 import type { Delivery, QueueHistory, QueueRules, SeenRecord, Steering } from './queue-history.ts';
 
 // What the checkers ask of deliveries.

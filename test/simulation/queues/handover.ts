@@ -1,5 +1,5 @@
 import type { Client } from '../../../src/client/api/client.ts';
-import { topicByName } from '../../../src/metadata/image.ts';
+import { topicByName } from '../../../src/core/metadata/image.ts';
 import { sleep } from '../actors/scene.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import { QUEUE, type QueueHistory, TOPIC } from './queue-history.ts';

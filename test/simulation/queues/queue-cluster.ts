@@ -1,10 +1,10 @@
+import type { ServerHandlers } from '../../../src/base/rpc/transport.ts';
 import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Admin } from '../../../src/client/api/admin.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import type { Job } from '../../../src/client/api/queue.ts';
 import { openClient } from '../../../src/client/client.ts';
-import { QUEUE_STATE_TOPIC } from '../../../src/metadata/queues.ts';
-import type { ServerHandlers } from '../../../src/rpc/transport.ts';
+import { QUEUE_STATE_TOPIC } from '../../../src/core/metadata/queues.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 import { SimulatedMachine } from '../env/simulated-env.ts';
 import { type DEAD_LETTERS, QUEUE, TOPIC } from './queue-history.ts';

@@ -1,8 +1,8 @@
+import type { UnfinishedJob } from '../../../src/base/rpc/generated/varve/v1/job.ts';
+import type { Acknowledgement } from '../../../src/base/rpc/generated/varve/v1/queue.codec.ts';
 import type { QueueSettings } from '../../../src/client/api/admin-queues.ts';
 import type { Job } from '../../../src/client/api/queue.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import type { UnfinishedJob } from '../../../src/rpc/generated/varve/v1/job.ts';
-import type { Acknowledgement } from '../../../src/rpc/generated/varve/v1/queue.codec.ts';
 
 export const QUEUE = 'work';
 export const TOPIC = 'jobs';

@@ -1,5 +1,5 @@
-import { ShareOutcome } from '../../../src/broker/share/share-messages.ts';
-import { AcknowledgeType } from '../../../src/rpc/generated/varve/v1/queue.codec.ts';
+import { AcknowledgeType } from '../../../src/base/rpc/generated/varve/v1/queue.codec.ts';
+import { ShareOutcome } from '../../../src/features/queues/broker/share/share-messages.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import type { BrokerWatch } from './broker-watch.ts';
 import { type Delivery, TOPIC } from './queue-history.ts';

@@ -1,16 +1,16 @@
 import { deserialize, serialize } from 'node:v8';
+import type { Timers } from '../../../src/base/env/ports.ts';
+import { ANONYMOUS, nodeCaller } from '../../../src/base/model/caller.ts';
+import { ApiError, Errors } from '../../../src/base/model/errors.ts';
+import type { TopicId } from '../../../src/base/model/ids.ts';
+import { type MessageStream, RpcCode, type Transport } from '../../../src/base/rpc/transport.ts';
+import { RecordCursor } from '../../../src/core/records/record-cursor.ts';
+import { splitBatches } from '../../../src/core/records/validate-batch.ts';
 import {
   CLOSE_EPOCH,
   type ShareRequest,
   type ShareResponse,
-} from '../../../src/broker/share/share-messages.ts';
-import type { Timers } from '../../../src/env/ports.ts';
-import { ANONYMOUS, nodeCaller } from '../../../src/model/caller.ts';
-import { ApiError, Errors } from '../../../src/model/errors.ts';
-import type { TopicId } from '../../../src/model/ids.ts';
-import { RecordCursor } from '../../../src/records/record-cursor.ts';
-import { splitBatches } from '../../../src/records/validate-batch.ts';
-import { type MessageStream, RpcCode, type Transport } from '../../../src/rpc/transport.ts';
+} from '../../../src/features/queues/broker/share/share-messages.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import { headersOf, type SeenRecord, textOf } from './queue-history.ts';

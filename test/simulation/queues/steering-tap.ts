@@ -1,6 +1,6 @@
-import { jobMethods } from '../../../src/rpc/api/services.ts';
-import type { Method } from '../../../src/rpc/method.ts';
-import type { ServerHandlers } from '../../../src/rpc/transport.ts';
+import { jobMethods } from '../../../src/base/rpc/api/services.ts';
+import type { Method } from '../../../src/base/rpc/method.ts';
+import type { ServerHandlers } from '../../../src/base/rpc/transport.ts';
 import type { BrokerWatch } from './broker-watch.ts';
 import { hasRedrivenMark, headersOf, type Steering, TOPIC, textOf } from './queue-history.ts';
 

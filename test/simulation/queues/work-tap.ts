@@ -1,10 +1,14 @@
-import { JobRecords } from '../../../src/broker/queues/job-records.ts';
-import { workMethod } from '../../../src/rpc/api/queue-service.ts';
+import { workMethod } from '../../../src/base/rpc/api/queue-service.ts';
 import {
   AcknowledgeType,
   type WorkResponse,
-} from '../../../src/rpc/generated/varve/v1/queue.codec.ts';
-import type { MessageStream, ServerHandlers, StreamEvents } from '../../../src/rpc/transport.ts';
+} from '../../../src/base/rpc/generated/varve/v1/queue.codec.ts';
+import type {
+  MessageStream,
+  ServerHandlers,
+  StreamEvents,
+} from '../../../src/base/rpc/transport.ts';
+import { JobRecords } from '../../../src/features/queues/broker/job-records.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import type { BrokerWatch } from './broker-watch.ts';
 import {

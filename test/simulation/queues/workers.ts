@@ -1,11 +1,11 @@
-import { ShareOutcome } from '../../../src/broker/share/share-messages.ts';
+import { delay } from '../../../src/base/env/abortable.ts';
+import type { Transport } from '../../../src/base/rpc/transport.ts';
 import type { Client, ClientOptions } from '../../../src/client/api/client.ts';
 import type { Job } from '../../../src/client/api/queue.ts';
 import { openClient } from '../../../src/client/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import { delay } from '../../../src/env/abortable.ts';
-import { topicByName } from '../../../src/metadata/image.ts';
-import type { Transport } from '../../../src/rpc/transport.ts';
+import { topicByName } from '../../../src/core/metadata/image.ts';
+import { ShareOutcome } from '../../../src/features/queues/broker/share/share-messages.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import { SimulatedMachine } from '../env/simulated-env.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';

@@ -5,7 +5,7 @@ import {
   type Member,
   type MembershipChange,
   sameMember,
-} from '../../../src/raft/configuration.ts';
+} from '../../../src/core/raft/configuration.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import type { ClusterNode, Life } from './cluster-node.ts';
 import { type ChangeKind, NODES_MAX } from './plan.ts';

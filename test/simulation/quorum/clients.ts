@@ -1,6 +1,6 @@
-import { type MetadataImage, topicByName } from '../../../src/metadata/image.ts';
-import { ApiError } from '../../../src/model/errors.ts';
-import { nodeId, type TopicId } from '../../../src/model/ids.ts';
+import { ApiError } from '../../../src/base/model/errors.ts';
+import { nodeId, type TopicId } from '../../../src/base/model/ids.ts';
+import { type MetadataImage, topicByName } from '../../../src/core/metadata/image.ts';
 import { registrationOf } from '../../support/broker-registration.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import { type ClusterNode, type Life, TOPIC_SETTING } from './cluster-node.ts';

@@ -1,4 +1,4 @@
-import type { RaftMessage } from '../../../src/raft/messages.ts';
+import type { RaftMessage } from '../../../src/core/raft/messages.ts';
 import { describeMessage as describe } from '../raft/describe.ts';
 
 /** A line for people. Commands are bytes here, so entries are told by where they stand. */

@@ -1,4 +1,4 @@
-import type { Member } from '../../../src/raft/configuration.ts';
+import type { Member } from '../../../src/core/raft/configuration.ts';
 import type { DiskFault } from '../env/disk-faults.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import type { Administrator } from './administrator.ts';

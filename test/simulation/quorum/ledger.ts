@@ -1,16 +1,16 @@
-import { crc32c } from '../../../src/codec/crc32c.ts';
+import { crc32c } from '../../../src/base/codec/crc32c.ts';
 import {
   emptyImage,
   imageRecords,
   type MetadataImage,
   replay,
-} from '../../../src/metadata/image.ts';
+} from '../../../src/core/metadata/image.ts';
 import {
   decodeMetadataRecord,
   encodeMetadataRecord,
-} from '../../../src/metadata/metadata-record-codec.ts';
-import { decodeRecords } from '../../../src/quorum/quorum-entry.ts';
-import type { Entry } from '../../../src/raft/entry.ts';
+} from '../../../src/core/metadata/metadata-record-codec.ts';
+import { decodeRecords } from '../../../src/core/quorum/quorum-entry.ts';
+import type { Entry } from '../../../src/core/raft/entry.ts';
 import { describeEntry } from '../raft/describe.ts';
 
 /** What everybody has said and done since the cluster was formed. */

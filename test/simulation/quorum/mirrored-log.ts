@@ -1,6 +1,6 @@
-import type { LoadedMetadata } from '../../../src/quorum/storage/metadata-store.ts';
-import type { StorageBatch } from '../../../src/quorum/storage/raft-storage.ts';
-import type { Member } from '../../../src/raft/configuration.ts';
+import type { LoadedMetadata } from '../../../src/core/quorum/storage/metadata-store.ts';
+import type { StorageBatch } from '../../../src/core/quorum/storage/raft-storage.ts';
+import type { Member } from '../../../src/core/raft/configuration.ts';
 
 /**
  * What the disk of a node holds for certain, as its storage has said. Of entries that a snapshot

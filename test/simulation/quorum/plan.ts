@@ -1,4 +1,4 @@
-import type { QuorumTiming, RaftLimits } from '../../../src/quorum/quorum-config.ts';
+import type { QuorumTiming, RaftLimits } from '../../../src/core/quorum/quorum-config.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 
 /**

@@ -1,6 +1,6 @@
-import { nodeId } from '../../../src/model/ids.ts';
-import { type Configuration, isMember, type Member } from '../../../src/raft/configuration.ts';
-import type { RaftMessage } from '../../../src/raft/messages.ts';
+import { nodeId } from '../../../src/base/model/ids.ts';
+import { type Configuration, isMember, type Member } from '../../../src/core/raft/configuration.ts';
+import type { RaftMessage } from '../../../src/core/raft/messages.ts';
 import { Scheduler } from '../env/scheduler.ts';
 import { SimulatedMachine } from '../env/simulated-env.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';

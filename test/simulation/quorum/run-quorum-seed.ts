@@ -1,5 +1,5 @@
-import { topicByName } from '../../../src/metadata/image.ts';
-import { isMember } from '../../../src/raft/configuration.ts';
+import { topicByName } from '../../../src/core/metadata/image.ts';
+import { isMember } from '../../../src/core/raft/configuration.ts';
 import { Administrator } from './administrator.ts';
 import { historyCheckers } from './checkers/linearizability.ts';
 import { Clients } from './clients.ts';

@@ -1,5 +1,5 @@
-import type { Member } from '../../../src/raft/configuration.ts';
-import type { RaftMessage } from '../../../src/raft/messages.ts';
+import type { Member } from '../../../src/core/raft/configuration.ts';
+import type { RaftMessage } from '../../../src/core/raft/messages.ts';
 import type { Scheduler } from '../env/scheduler.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import type { NetworkFaults } from './plan.ts';

@@ -1,7 +1,7 @@
-import { isVoter, sameMember } from '../../../src/raft/configuration.ts';
-import type { Entry, SnapshotMeta } from '../../../src/raft/entry.ts';
-import { majorityOf } from '../../../src/raft/majority.ts';
-import type { RaftMessage } from '../../../src/raft/messages.ts';
+import { isVoter, sameMember } from '../../../src/core/raft/configuration.ts';
+import type { Entry, SnapshotMeta } from '../../../src/core/raft/entry.ts';
+import { majorityOf } from '../../../src/core/raft/majority.ts';
+import type { RaftMessage } from '../../../src/core/raft/messages.ts';
 import { describeConfiguration, describeEntry, nameOf } from './describe.ts';
 import { historyOf, keyOf, type Ledger, type Observation } from './ledger.ts';
 

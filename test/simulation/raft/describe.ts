@@ -1,7 +1,7 @@
-import type { Configuration, Member } from '../../../src/raft/configuration.ts';
-import type { RaftEffect } from '../../../src/raft/effects.ts';
-import type { Entry, Position, SnapshotMeta } from '../../../src/raft/entry.ts';
-import type { RaftMessage } from '../../../src/raft/messages.ts';
+import type { Configuration, Member } from '../../../src/core/raft/configuration.ts';
+import type { RaftEffect } from '../../../src/core/raft/effects.ts';
+import type { Entry, Position, SnapshotMeta } from '../../../src/core/raft/entry.ts';
+import type { RaftMessage } from '../../../src/core/raft/messages.ts';
 
 /** What happens in a cluster, one line each. An entry is `index/epoch`, an epoch `e2`. */
 

@@ -1,6 +1,6 @@
-import type { RaftEffect } from '../../../src/raft/effects.ts';
-import type { Entry } from '../../../src/raft/entry.ts';
-import type { RaftStatus } from '../../../src/raft/raft-node.ts';
+import type { RaftEffect } from '../../../src/core/raft/effects.ts';
+import type { Entry } from '../../../src/core/raft/entry.ts';
+import type { RaftStatus } from '../../../src/core/raft/raft-node.ts';
 import { describeEntry, nameOf } from './describe.ts';
 import type { RaftMachine } from './raft-machine.ts';
 

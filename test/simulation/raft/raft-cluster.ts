@@ -1,10 +1,10 @@
-import { AssertionError } from '../../../src/model/assert.ts';
-import { nodeId } from '../../../src/model/ids.ts';
-import type { Configuration, Member } from '../../../src/raft/configuration.ts';
-import type { Outcome, RaftEffect } from '../../../src/raft/effects.ts';
-import type { RaftMessage } from '../../../src/raft/messages.ts';
-import type { RaftConfig } from '../../../src/raft/raft-config.ts';
-import type { RaftNode, RaftStatus } from '../../../src/raft/raft-node.ts';
+import { AssertionError } from '../../../src/base/model/assert.ts';
+import { nodeId } from '../../../src/base/model/ids.ts';
+import type { Configuration, Member } from '../../../src/core/raft/configuration.ts';
+import type { Outcome, RaftEffect } from '../../../src/core/raft/effects.ts';
+import type { RaftMessage } from '../../../src/core/raft/messages.ts';
+import type { RaftConfig } from '../../../src/core/raft/raft-config.ts';
+import type { RaftNode, RaftStatus } from '../../../src/core/raft/raft-node.ts';
 import { raftCheckers } from './checkers.ts';
 import { describeEffect } from './describe.ts';
 import { keyOf, Ledger } from './ledger.ts';

@@ -1,6 +1,6 @@
-import { leaderEpoch } from '../../../src/model/ids.ts';
-import type { Persist } from '../../../src/raft/effects.ts';
-import type { Entry, HardState, SnapshotMeta, StoredState } from '../../../src/raft/entry.ts';
+import { leaderEpoch } from '../../../src/base/model/ids.ts';
+import type { Persist } from '../../../src/core/raft/effects.ts';
+import type { Entry, HardState, SnapshotMeta, StoredState } from '../../../src/core/raft/entry.ts';
 
 /** A snapshot with the state that it stands for. */
 export interface StoredSnapshot {

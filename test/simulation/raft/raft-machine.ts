@@ -1,9 +1,9 @@
-import { leaderEpoch } from '../../../src/model/ids.ts';
-import type { Configuration, Member } from '../../../src/raft/configuration.ts';
-import type { Persist, RaftEffect } from '../../../src/raft/effects.ts';
-import type { Entry, SnapshotMeta } from '../../../src/raft/entry.ts';
-import type { RaftConfig } from '../../../src/raft/raft-config.ts';
-import { RaftNode } from '../../../src/raft/raft-node.ts';
+import { leaderEpoch } from '../../../src/base/model/ids.ts';
+import type { Configuration, Member } from '../../../src/core/raft/configuration.ts';
+import type { Persist, RaftEffect } from '../../../src/core/raft/effects.ts';
+import type { Entry, SnapshotMeta } from '../../../src/core/raft/entry.ts';
+import type { RaftConfig } from '../../../src/core/raft/raft-config.ts';
+import { RaftNode } from '../../../src/core/raft/raft-node.ts';
 import { RaftDisk } from './raft-disk.ts';
 
 /** The effects that a machine cannot do alone. */

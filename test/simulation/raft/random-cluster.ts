@@ -1,5 +1,5 @@
-import { isMember } from '../../../src/raft/configuration.ts';
-import type { RaftConfig } from '../../../src/raft/raft-config.ts';
+import { isMember } from '../../../src/core/raft/configuration.ts';
+import type { RaftConfig } from '../../../src/core/raft/raft-config.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import { acknowledgedStays } from './checkers.ts';
 import { memberOf, RaftCluster, type Violation } from './raft-cluster.ts';

@@ -1,4 +1,4 @@
-import { isMember, isVoter, type MembershipChange } from '../../../src/raft/configuration.ts';
+import { isMember, isVoter, type MembershipChange } from '../../../src/core/raft/configuration.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import { type Envelope, memberOf, type RaftCluster } from './raft-cluster.ts';
 import type { RaftMachine } from './raft-machine.ts';

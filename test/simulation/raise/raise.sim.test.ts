@@ -1,11 +1,11 @@
 import { expect, test, vi } from 'vitest';
+import { LOWEST_LEVEL } from '../../../src/base/model/features.ts';
 import { openClient } from '../../../src/client/client.ts';
-import { MetadataReplica } from '../../../src/controller/metadata-replica.ts';
-import { CoordinatorRuntime } from '../../../src/coordinator/coordinator-runtime.ts';
-import { liveTopics, metadataLevel } from '../../../src/metadata/image.ts';
-import { isTiered } from '../../../src/metadata/tiers.ts';
-import { LOWEST_LEVEL } from '../../../src/model/features.ts';
-import { RaftLog } from '../../../src/raft/raft-log.ts';
+import { MetadataReplica } from '../../../src/core/controller/metadata-replica.ts';
+import { CoordinatorRuntime } from '../../../src/core/coordinator/coordinator-runtime.ts';
+import { liveTopics, metadataLevel } from '../../../src/core/metadata/image.ts';
+import { isTiered } from '../../../src/core/metadata/tiers.ts';
+import { RaftLog } from '../../../src/core/raft/raft-log.ts';
 import { effort } from '../../support/effort.ts';
 import { checkEveryFeature, valuesOf } from '../../support/every-feature.ts';
 import { firstSeed } from '../../support/property-seed.ts';

@@ -1,9 +1,9 @@
+import { nodeId } from '../../../src/base/model/ids.ts';
 import type { HealthProblem } from '../../../src/client/main.ts';
-import { isCordoned } from '../../../src/controller/brokers/cordon.ts';
-import { isActive, type TopicImage, topicState } from '../../../src/metadata/image.ts';
-import { isMoving, targetOf } from '../../../src/metadata/partition-health.ts';
-import { marksOf } from '../../../src/metadata/repair-state.ts';
-import { nodeId } from '../../../src/model/ids.ts';
+import { isCordoned } from '../../../src/core/controller/brokers/cordon.ts';
+import { isActive, type TopicImage, topicState } from '../../../src/core/metadata/image.ts';
+import { isMoving, targetOf } from '../../../src/core/metadata/partition-health.ts';
+import { marksOf } from '../../../src/core/metadata/repair-state.ts';
 import { VOTERS } from '../cluster/cluster-plan.ts';
 import type { Mishaps } from './mishaps.ts';
 import type { Stage } from './stage.ts';

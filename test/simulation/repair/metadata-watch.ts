@@ -1,6 +1,6 @@
-import type { MetadataImage, TopicImage } from '../../../src/metadata/image.ts';
-import { isMoving, targetOf } from '../../../src/metadata/partition-health.ts';
-import { marksOf } from '../../../src/metadata/repair-state.ts';
+import type { MetadataImage, TopicImage } from '../../../src/core/metadata/image.ts';
+import { isMoving, targetOf } from '../../../src/core/metadata/partition-health.ts';
+import { marksOf } from '../../../src/core/metadata/repair-state.ts';
 import { VOTERS } from '../cluster/cluster-plan.ts';
 import type { Stage } from './stage.ts';
 

@@ -1,4 +1,4 @@
-import type { NodeId } from '../../../src/model/ids.ts';
+import type { NodeId } from '../../../src/base/model/ids.ts';
 import { VOTERS } from '../cluster/cluster-plan.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import type { Mishap, MishapKind } from './repair-plan.ts';

@@ -1,9 +1,9 @@
+import { nodeId } from '../../../src/base/model/ids.ts';
 import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Admin } from '../../../src/client/api/admin.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import type { HealthProblem } from '../../../src/client/main.ts';
-import { hasReplicas } from '../../../src/controller/partitions/partition-changes.ts';
-import { nodeId } from '../../../src/model/ids.ts';
+import { hasReplicas } from '../../../src/core/controller/partitions/partition-changes.ts';
 import { connected } from '../actors/scene.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import { DELETED, SINGLE } from './fixed-topics.ts';

@@ -1,5 +1,5 @@
+import { problem } from '../../../src/base/model/problems.ts';
 import type { HealthProblem } from '../../../src/client/main.ts';
-import { problem } from '../../../src/model/problems.ts';
 import { HealthChecks, OF_USERS, textOf } from '../cluster/health-checks.ts';
 import { TrialStops } from '../cluster/trial-stops.ts';
 import { type Defect, Defects, isNamed } from './defects.ts';

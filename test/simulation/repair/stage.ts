@@ -1,4 +1,4 @@
-import { emptyImage, type MetadataImage } from '../../../src/metadata/image.ts';
+import { emptyImage, type MetadataImage } from '../../../src/core/metadata/image.ts';
 import type { Violation } from '../checkers/all.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { RepairPlan, Site } from './repair-plan.ts';

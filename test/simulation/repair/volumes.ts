@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import { hasReplicas } from '../../../src/controller/partitions/partition-changes.ts';
-import type { TreeNode } from '../../../src/env/file-tree.ts';
-import { IDENTITY_FILE, parseFolder } from '../../../src/log/format/file-names.ts';
-import { nodeId } from '../../../src/model/ids.ts';
+import type { TreeNode } from '../../../src/base/env/file-tree.ts';
+import { nodeId } from '../../../src/base/model/ids.ts';
+import { hasReplicas } from '../../../src/core/controller/partitions/partition-changes.ts';
+import { IDENTITY_FILE, parseFolder } from '../../../src/core/log/format/file-names.ts';
 import { DATA_DIR } from '../../support/server-cluster.ts';
 import type { DiskState } from '../env/disk-state.ts';
 import type { Stage } from './stage.ts';

@@ -1,5 +1,5 @@
-import { delay } from '../../../src/env/abortable.ts';
-import { RpcCode, RpcError, type Transport } from '../../../src/rpc/transport.ts';
+import { delay } from '../../../src/base/env/abortable.ts';
+import { RpcCode, RpcError, type Transport } from '../../../src/base/rpc/transport.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 

@@ -1,20 +1,24 @@
 import { inspect, isDeepStrictEqual } from 'node:util';
-import { Archive, PAGING, type Paging } from '../../../src/backup/archive.ts';
-import { Cluster, isPassing } from '../../../src/backup/cluster.ts';
-import { backUpContinuously } from '../../../src/backup/continuous.ts';
-import { type BackupDeps, createBackup, leaseDeps } from '../../../src/backup/create.ts';
-import type { Manifest } from '../../../src/backup/manifest.ts';
-import { pruneBackups } from '../../../src/backup/prune.ts';
-import { keeping } from '../../../src/backup/prune-rules.ts';
-import { inCluster, readProgress } from '../../../src/backup/restore/progress.ts';
-import { type Plan, type RestoreOptions, restoreBackup } from '../../../src/backup/restore.ts';
-import { followBackups } from '../../../src/backup/standby/follow.ts';
-import { Transfer } from '../../../src/backup/transfer.ts';
-import { verifyBackups } from '../../../src/backup/upkeep.ts';
+import { backupMethods } from '../../../src/base/rpc/api/services.ts';
 import type { Client } from '../../../src/client/api/client.ts';
-import { COORDINATOR_TOPICS } from '../../../src/metadata/image.ts';
-import { backupMethods } from '../../../src/rpc/api/services.ts';
-import { MemoryStore, TINY_PAGES } from '../../unit/backup/backup-world.ts';
+import { COORDINATOR_TOPICS } from '../../../src/core/metadata/image.ts';
+import { Archive, PAGING, type Paging } from '../../../src/features/backup/archive.ts';
+import { Cluster, isPassing } from '../../../src/features/backup/cluster.ts';
+import { backUpContinuously } from '../../../src/features/backup/continuous.ts';
+import { type BackupDeps, createBackup, leaseDeps } from '../../../src/features/backup/create.ts';
+import type { Manifest } from '../../../src/features/backup/manifest.ts';
+import { pruneBackups } from '../../../src/features/backup/prune.ts';
+import { keeping } from '../../../src/features/backup/prune-rules.ts';
+import { inCluster, readProgress } from '../../../src/features/backup/restore/progress.ts';
+import {
+  type Plan,
+  type RestoreOptions,
+  restoreBackup,
+} from '../../../src/features/backup/restore.ts';
+import { followBackups } from '../../../src/features/backup/standby/follow.ts';
+import { Transfer } from '../../../src/features/backup/transfer.ts';
+import { verifyBackups } from '../../../src/features/backup/upkeep.ts';
+import { MemoryStore, TINY_PAGES } from '../../unit/features/backup/backup-world.ts';
 import { connected, type Scene } from '../actors/scene.ts';
 import { type Company, passing } from '../whole/company.ts';
 import { EXISTS } from '../whole/topic-events.ts';

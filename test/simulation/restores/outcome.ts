@@ -1,5 +1,5 @@
-import type { Plan, RestoreOptions } from '../../../src/backup/restore.ts';
 import type { Client } from '../../../src/client/api/client.ts';
+import type { Plan, RestoreOptions } from '../../../src/features/backup/restore.ts';
 import type { Company } from '../whole/company.ts';
 import type { Ledger } from './ledger.ts';
 

@@ -1,6 +1,6 @@
-import type { RestoreOptions } from '../../../src/backup/restore.ts';
-import { COORDINATOR_TOPICS } from '../../../src/metadata/image.ts';
-import { partitionName } from '../../../src/model/ids.ts';
+import { partitionName } from '../../../src/base/model/ids.ts';
+import { COORDINATOR_TOPICS } from '../../../src/core/metadata/image.ts';
+import type { RestoreOptions } from '../../../src/features/backup/restore.ts';
 import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';

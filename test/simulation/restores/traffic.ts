@@ -1,5 +1,5 @@
 import type { Client } from '../../../src/client/api/client.ts';
-import { SCHEDULED_TOPIC } from '../../../src/metadata/image.ts';
+import { SCHEDULED_TOPIC } from '../../../src/core/metadata/image.ts';
 import { allDone, type Company, passing, STRINGS, WRITE_MS } from '../whole/company.ts';
 import { EXISTS } from '../whole/topic-events.ts';
 import {

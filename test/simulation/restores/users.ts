@@ -1,6 +1,6 @@
+import { aclText } from '../../../src/base/model/acl.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import { aclText } from '../../../src/model/acl.ts';
 import { connected, type Scene } from '../actors/scene.ts';
 import { type Company, passwordOf, readTopic } from '../whole/company.ts';
 import { isSurelyIn, type Ledger, mayBeIn, PRICES } from './ledger.ts';

@@ -1,7 +1,7 @@
-import { isActive, type MetadataImage } from '../../../src/metadata/image.ts';
-import { nodeId } from '../../../src/model/ids.ts';
-import { adminMethods } from '../../../src/rpc/api/services.ts';
-import { call } from '../../../src/rpc/method.ts';
+import { nodeId } from '../../../src/base/model/ids.ts';
+import { adminMethods } from '../../../src/base/rpc/api/services.ts';
+import { call } from '../../../src/base/rpc/method.ts';
+import { isActive, type MetadataImage } from '../../../src/core/metadata/image.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 import { CpuMeter, type Turn } from './cpu-meter.ts';
 import { noTraffic, type Traffic, watched } from './traffic.ts';

@@ -1,4 +1,4 @@
-import type { MetadataImage } from '../../../src/metadata/image.ts';
+import type { MetadataImage } from '../../../src/core/metadata/image.ts';
 import { type Cost, LargeCluster, REPLICAS, VOTERS } from './large-cluster.ts';
 
 export interface Size {

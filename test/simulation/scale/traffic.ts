@@ -1,4 +1,4 @@
-import type { MessageStream, ServerHandlers } from '../../../src/rpc/transport.ts';
+import type { MessageStream, ServerHandlers } from '../../../src/base/rpc/transport.ts';
 
 /**
  * What nodes say to each other: the metadata log, calls of the controller and of others, and

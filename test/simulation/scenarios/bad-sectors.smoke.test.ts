@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { FileNode } from '../../../src/env/file-tree.ts';
+import type { FileNode } from '../../../src/base/env/file-tree.ts';
 import { DATA_DIR } from '../../support/server-cluster.ts';
 import { rotFile } from '../env/bit-rot.ts';
 import { IDS, SickCluster } from './sick-cluster.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { changeIsr } from '../../../src/controller/partitions/change-isr.ts';
-import { topicByName } from '../../../src/metadata/image.ts';
+import { changeIsr } from '../../../src/core/controller/partitions/change-isr.ts';
+import { topicByName } from '../../../src/core/metadata/image.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { IDS, SickCluster } from './sick-cluster.ts';
 

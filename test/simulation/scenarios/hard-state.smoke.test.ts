@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { Env } from '../../../src/env/ports.ts';
-import { nodeId } from '../../../src/model/ids.ts';
+import type { Env } from '../../../src/base/env/ports.ts';
+import { nodeId } from '../../../src/base/model/ids.ts';
 import { LoneQuorum } from '../../support/lone-quorum.ts';
 import { realLogger } from '../../support/real-logger.ts';
 import type { DiskState } from '../env/disk-state.ts';

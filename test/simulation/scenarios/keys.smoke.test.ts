@@ -1,9 +1,9 @@
 import { describe, expect, test, vi } from 'vitest';
 import { effort } from '../../support/effort.ts';
 import { hostOf } from '../../support/server-cluster.ts';
-import { item } from '../../unit/broker/broker-world.ts';
-import { KeysWorld } from '../../unit/broker/keys/keys-world.ts';
-import { keyedBatch } from '../../unit/log/log-world.ts';
+import { item } from '../../unit/core/broker/broker-world.ts';
+import { keyedBatch } from '../../unit/core/log/log-world.ts';
+import { KeysWorld } from '../../unit/features/event-stores/broker/keys-world.ts';
 import { segmentsOf } from '../cluster/flip-bit.ts';
 import { KeyCluster, NODES } from '../keys/key-cluster.ts';
 import { COMPACTION_LAG_MS, EVENTS, TABLE } from '../keys/key-topics.ts';

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { LOWEST_LEVEL, NEWEST_LEVEL, supportedFeatures } from '../../../src/base/model/features.ts';
 import { openClient } from '../../../src/client/client.ts';
-import { LOWEST_LEVEL, NEWEST_LEVEL, supportedFeatures } from '../../../src/model/features.ts';
-import { RaftLog } from '../../../src/raft/raft-log.ts';
+import { RaftLog } from '../../../src/core/raft/raft-log.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 
 test('all nodes have the same checksums after an upgrade, snapshots, restarts and a join', async () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { MetadataReplica } from '../../../src/controller/metadata-replica.ts';
-import { nodeId } from '../../../src/model/ids.ts';
+import { nodeId } from '../../../src/base/model/ids.ts';
+import { MetadataReplica } from '../../../src/core/controller/metadata-replica.ts';
 import { DataDirectory } from '../../../src/server/storage/data-directory.ts';
 import { realLogger } from '../../support/real-logger.ts';
 import { simulatedEnv } from '../env/simulated-env.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { QUEUE_STATE_TOPIC } from '../../../src/metadata/queues.ts';
-import { adminMethods } from '../../../src/rpc/api/services.ts';
+import { adminMethods } from '../../../src/base/rpc/api/services.ts';
+import { QUEUE_STATE_TOPIC } from '../../../src/core/metadata/queues.ts';
 import { effort } from '../../support/effort.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { QueueCluster } from '../queues/queue-cluster.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { QUEUE_STATE_TOPIC } from '../../../src/metadata/queues.ts';
+import { QUEUE_STATE_TOPIC } from '../../../src/core/metadata/queues.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { QueueCluster } from '../queues/queue-cluster.ts';
 import { QUEUE, TOPIC } from '../queues/queue-history.ts';

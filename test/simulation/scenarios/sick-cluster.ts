@@ -1,8 +1,8 @@
 import { expect } from 'vitest';
+import { delay } from '../../../src/base/env/abortable.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { openClient } from '../../../src/client/client.ts';
-import { delay } from '../../../src/env/abortable.ts';
-import { type MetadataImage, topicByName } from '../../../src/metadata/image.ts';
+import { type MetadataImage, topicByName } from '../../../src/core/metadata/image.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 
 export const IDS = [1, 2, 3];

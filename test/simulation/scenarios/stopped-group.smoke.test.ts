@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { offsetsIn } from '../../../src/api/kafka/apis/offset-commit.ts';
 import { openClient } from '../../../src/client/client.ts';
-import { offsetsIn } from '../../../src/kafka/apis/offset-commit.ts';
 import { recordingLogger } from '../../support/recording-logger.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 import { written } from './one-partition.ts';

@@ -1,8 +1,3 @@
-import { levelStore } from '../../../src/client/replay/checkpoint-stores.ts';
-import { openIdentity } from '../../../src/log/disk/identity.ts';
-import { offsetsOf, parseJournalFile } from '../../../src/log/format/file-names.ts';
-import { verifyFolder } from '../../../src/log/recovery/inspect.ts';
-import { TORN_TAIL } from '../../../src/log/recovery/log-recovery.ts';
 import {
   leaderEpoch,
   nodeId,
@@ -10,7 +5,12 @@ import {
   offset,
   producerId,
   topicId,
-} from '../../../src/model/ids.ts';
+} from '../../../src/base/model/ids.ts';
+import { levelStore } from '../../../src/client/replay/checkpoint-stores.ts';
+import { openIdentity } from '../../../src/core/log/disk/identity.ts';
+import { offsetsOf, parseJournalFile } from '../../../src/core/log/format/file-names.ts';
+import { verifyFolder } from '../../../src/core/log/recovery/inspect.ts';
+import { TORN_TAIL } from '../../../src/core/log/recovery/log-recovery.ts';
 import {
   epoch0,
   FOLDER,
@@ -20,7 +20,7 @@ import {
   makeBatch,
   ROOT,
   recordsIn,
-} from '../../unit/log/log-world.ts';
+} from '../../unit/core/log/log-world.ts';
 import { KeyedLog } from '../crash-states/key-scripts.ts';
 import { MetadataSession } from '../crash-states/metadata-session.ts';
 import { TieredLog } from '../crash-states/tiered-log.ts';

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
+import { ApiError, Errors } from '../../../src/base/model/errors.ts';
 import { openClient } from '../../../src/client/client.ts';
-import { ApiError, Errors } from '../../../src/model/errors.ts';
 import { SurvivingNode } from '../../../src/server/storage/quorum-recovery.ts';
 import { DATA_DIR, hostOf } from '../../support/server-cluster.ts';
 import { numbers, padded, SWEPT_MS, TIER_SETTINGS } from '../../support/tier-world.ts';
-import { keyedBatch } from '../../unit/log/log-world.ts';
+import { keyedBatch } from '../../unit/core/log/log-world.ts';
 import { NODES, PLACE, tierCluster } from '../tiers/tier-cluster.ts';
 
 const FAILS = { loses: 'request' } as const;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { offset, topicId } from '../../../src/model/ids.ts';
+import { offset, topicId } from '../../../src/base/model/ids.ts';
 import {
   epoch0,
   FOLDER,
@@ -9,7 +9,7 @@ import {
   ROOT,
   smallTopic,
   topicPartition,
-} from '../../unit/log/log-world.ts';
+} from '../../unit/core/log/log-world.ts';
 
 const second = topicId('BBBBBBBBBBBBBBBBBBBBBQ');
 const third = topicId('CCCCCCCCCCCCCCCCCCCCCQ');

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { offset, producerId } from '../../../src/model/ids.ts';
-import { LogWorld, makeBatch } from '../../unit/log/log-world.ts';
+import { offset, producerId } from '../../../src/base/model/ids.ts';
+import { LogWorld, makeBatch } from '../../unit/core/log/log-world.ts';
 import { Explorer } from '../crash-states/explorer.ts';
 import { mixedLogScript } from '../crash-states/mixed-scripts.ts';
 import type { DiskState } from '../env/disk-state.ts';

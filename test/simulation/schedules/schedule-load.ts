@@ -2,7 +2,7 @@ import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { partitionForKey } from '../../../src/client/producer/partitioner.ts';
-import { SCHEDULED_TOPIC } from '../../../src/metadata/image.ts';
+import { SCHEDULED_TOPIC } from '../../../src/core/metadata/image.ts';
 import { tickOf } from '../../support/ticks.ts';
 import { answered, connected, type Scene, sleep } from '../actors/scene.ts';
 import type { Violation } from '../checkers/all.ts';

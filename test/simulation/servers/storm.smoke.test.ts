@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { adminMethods } from '../../../src/rpc/api/services.ts';
-import { RpcError } from '../../../src/rpc/transport.ts';
+import { adminMethods } from '../../../src/base/rpc/api/services.ts';
+import { RpcError } from '../../../src/base/rpc/transport.ts';
 import { effort } from '../../support/effort.ts';
 import { ServerCluster } from '../../support/server-cluster.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';

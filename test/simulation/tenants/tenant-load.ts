@@ -1,6 +1,6 @@
 import type { Client } from '../../../src/client/api/client.ts';
 import type { RecordMetadata } from '../../../src/client/api/records.ts';
-import { topicByName } from '../../../src/metadata/image.ts';
+import { topicByName } from '../../../src/core/metadata/image.ts';
 import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';

@@ -1,11 +1,11 @@
-import type { MetadataImage } from '../../../src/metadata/image.ts';
-import { isTiered, type TierPointer } from '../../../src/metadata/tiers.ts';
-import { pageFormat, rootFormat } from '../../../src/tier/format/manifest.ts';
+import type { MetadataImage } from '../../../src/core/metadata/image.ts';
+import { isTiered, type TierPointer } from '../../../src/core/metadata/tiers.ts';
+import { pageFormat, rootFormat } from '../../../src/features/tiers/format/manifest.ts';
 import {
   CLAIMS,
   descriptionFolder,
   partitionFolder,
-} from '../../../src/tier/format/object-names.ts';
+} from '../../../src/features/tiers/format/object-names.ts';
 import type { SimulatedBucket } from '../env/simulated-bucket.ts';
 
 /** Each pointer, with the folder of its objects. */

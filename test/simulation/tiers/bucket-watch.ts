@@ -1,6 +1,6 @@
-import { emptyImage, type MetadataImage } from '../../../src/metadata/image.ts';
-import { pointerOf } from '../../../src/metadata/tiers.ts';
-import type { Partition } from '../../../src/replication/partition.ts';
+import { emptyImage, type MetadataImage } from '../../../src/core/metadata/image.ts';
+import { pointerOf } from '../../../src/core/metadata/tiers.ts';
+import type { Partition } from '../../../src/core/replication/partition.ts';
 import type { ServerCluster } from '../../support/server-cluster.ts';
 import type { BucketRequest } from '../env/simulated-bucket.ts';
 import { namedObjects, pointersIn } from './bucket-contents.ts';

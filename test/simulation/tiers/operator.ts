@@ -1,5 +1,5 @@
 import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
-import { topicByName } from '../../../src/metadata/image.ts';
+import { topicByName } from '../../../src/core/metadata/image.ts';
 import { answered } from '../actors/scene.ts';
 import { passing } from '../whole/company.ts';
 import { EVENTS, JOBS, ORDERS, TOPICS } from './ledger.ts';

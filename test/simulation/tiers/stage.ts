@@ -1,5 +1,5 @@
+import { delay } from '../../../src/base/env/abortable.ts';
 import type { Client } from '../../../src/client/api/client.ts';
-import { delay } from '../../../src/env/abortable.ts';
 import type { LogLine } from '../../support/recording-logger.ts';
 import type { Violation } from '../checkers/all.ts';
 import { type ClusterWorld, textOf } from '../cluster/cluster-world.ts';

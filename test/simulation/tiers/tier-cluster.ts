@@ -1,6 +1,6 @@
 import { expect, onTestFinished } from 'vitest';
+import { nodeCaller } from '../../../src/base/model/caller.ts';
 import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
-import { nodeCaller } from '../../../src/model/caller.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { SWEPT_MS, TIER_SETTINGS, tierWorld } from '../../support/tier-world.ts';
 import type { BucketFate, BucketRequest } from '../env/simulated-bucket.ts';

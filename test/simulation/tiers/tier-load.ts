@@ -1,5 +1,5 @@
-import { COORDINATOR_TOPICS } from '../../../src/metadata/image.ts';
-import { QUEUE_STATE_TOPIC } from '../../../src/metadata/queues.ts';
+import { COORDINATOR_TOPICS } from '../../../src/core/metadata/image.ts';
+import { QUEUE_STATE_TOPIC } from '../../../src/core/metadata/queues.ts';
 import { connected } from '../actors/scene.ts';
 import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';

@@ -1,11 +1,11 @@
 import { deserialize, serialize } from 'node:v8';
-import type { UseCases } from '../../../src/broker/broker-api.ts';
-import type { BrokerServices } from '../../../src/broker/broker-services.ts';
-import { transactionPeerMethods } from '../../../src/broker/peers/peer-services.ts';
-import { delay } from '../../../src/env/abortable.ts';
-import { nodeCaller } from '../../../src/model/caller.ts';
-import { ApiError, Errors } from '../../../src/model/errors.ts';
-import { type Channel, RpcError, type ServerHandlers } from '../../../src/rpc/transport.ts';
+import type { UseCases } from '../../../src/api/broker-api.ts';
+import { delay } from '../../../src/base/env/abortable.ts';
+import { nodeCaller } from '../../../src/base/model/caller.ts';
+import { ApiError, Errors } from '../../../src/base/model/errors.ts';
+import { type Channel, RpcError, type ServerHandlers } from '../../../src/base/rpc/transport.ts';
+import type { BrokerServices } from '../../../src/core/broker/broker-services.ts';
+import { transactionPeerMethods } from '../../../src/core/broker/peers/peer-services.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 

@@ -1,7 +1,7 @@
-import { delay } from '../../../src/env/abortable.ts';
-import { ApiError, Errors, type ProtocolError } from '../../../src/model/errors.ts';
-import { BatchBuilder } from '../../../src/records/batch-builder.ts';
-import type { ProducerEpoch } from '../../../src/transaction/transaction-state.ts';
+import { delay } from '../../../src/base/env/abortable.ts';
+import { ApiError, Errors, type ProtocolError } from '../../../src/base/model/errors.ts';
+import { BatchBuilder } from '../../../src/core/records/batch-builder.ts';
+import type { ProducerEpoch } from '../../../src/core/transaction/transaction-state.ts';
 import { sleep } from '../actors/scene.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';

@@ -1,4 +1,7 @@
-import type { FailedJob, Record } from '../../../src/rpc/generated/varve/records/v1/records.ts';
+import type {
+  FailedJob,
+  Record,
+} from '../../../src/base/rpc/generated/varve/records/v1/records.ts';
 import { Caller } from './caller.ts';
 import type { Company, User } from './company.ts';
 import type { Entry, Progress } from './model.ts';

@@ -1,4 +1,4 @@
-import type { Record } from '../../../src/rpc/generated/varve/records/v1/records.ts';
+import type { Record } from '../../../src/base/rpc/generated/varve/records/v1/records.ts';
 import { Caller, textOf } from './caller.ts';
 import { type Company, violationsFor } from './company.ts';
 import type { Topic } from './model.ts';

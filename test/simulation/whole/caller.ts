@@ -1,6 +1,6 @@
-import type { RecordMethods } from '../../../src/rpc/api/record-service.ts';
-import { errorOfRpcStatus } from '../../../src/rpc/error-message.ts';
-import { MAX_RESPONSE_BYTES, RpcCode, RpcError } from '../../../src/rpc/transport.ts';
+import type { RecordMethods } from '../../../src/base/rpc/api/record-service.ts';
+import { errorOfRpcStatus } from '../../../src/base/rpc/error-message.ts';
+import { MAX_RESPONSE_BYTES, RpcCode, RpcError } from '../../../src/base/rpc/transport.ts';
 import { callRecords } from '../../support/record-calls.ts';
 import { type Company, passwordOf, type User, Violated } from './company.ts';
 

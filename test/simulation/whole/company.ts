@@ -1,7 +1,7 @@
 import type { Client } from '../../../src/client/api/client.ts';
 import { UNTIL_READABLE_END } from '../../../src/client/consumer/consumer-options.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import { emptyImage, type MetadataImage } from '../../../src/metadata/image.ts';
+import { emptyImage, type MetadataImage } from '../../../src/core/metadata/image.ts';
 import { connected, type Scene, sleep } from '../actors/scene.ts';
 import type { Violation } from '../checkers/all.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';

@@ -1,5 +1,5 @@
+import { deduplicationWindowOf } from '../../../src/base/model/deduplication.ts';
 import type { Client } from '../../../src/client/api/client.ts';
-import { deduplicationWindowOf } from '../../../src/model/deduplication.ts';
 import { type Company, violationsFor, WRITE_MS } from './company.ts';
 import { DAY_MS, type Entry, ORDERS, type Topic, valueFor } from './model.ts';
 import { drawStrings } from './serializers.ts';

@@ -1,11 +1,11 @@
-import type { FolderNode } from '../../../src/env/file-tree.ts';
+import type { FolderNode } from '../../../src/base/env/file-tree.ts';
 import {
   BATCH_HEADER_BYTES,
   BATCH_MAGIC,
   BatchField,
   BatchView,
-} from '../../../src/records/batch-view.ts';
-import { recordsOf } from '../../../src/records/record-cursor.ts';
+} from '../../../src/core/records/batch-view.ts';
+import { recordsOf } from '../../../src/core/records/record-cursor.ts';
 import type { Violation } from '../checkers/all.ts';
 import { namedObjects, textsIn } from '../tiers/bucket-contents.ts';
 import type { Company } from './company.ts';

@@ -1,9 +1,9 @@
+import { delay } from '../../../src/base/env/abortable.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import type { DatabaseProjection, Projection } from '../../../src/client/api/projection.ts';
 import type { Checkpoint } from '../../../src/client/api/replay.ts';
 import { json } from '../../../src/client/serializer.ts';
 import { warningLogger } from '../../../src/client/warnings.ts';
-import { delay } from '../../../src/env/abortable.ts';
 import { MemoryDatabase } from '../../support/memory-database.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { connected } from '../actors/scene.ts';

@@ -1,5 +1,5 @@
-import type { TopicId } from '../../../src/model/ids.ts';
-import type { Record } from '../../../src/rpc/generated/varve/records/v1/records.ts';
+import type { TopicId } from '../../../src/base/model/ids.ts';
+import type { Record } from '../../../src/base/rpc/generated/varve/records/v1/records.ts';
 
 export const DAY_MS = 86_400_000;
 export const RETENTION_MS = 7 * DAY_MS;

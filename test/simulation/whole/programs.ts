@@ -1,6 +1,9 @@
-import { ShareOutcome } from '../../../src/broker/share/share-messages.ts';
+import type {
+  FailedJob,
+  Position,
+} from '../../../src/base/rpc/generated/varve/records/v1/records.ts';
 import type { Client } from '../../../src/client/api/client.ts';
-import type { FailedJob, Position } from '../../../src/rpc/generated/varve/records/v1/records.ts';
+import { ShareOutcome } from '../../../src/features/queues/broker/share/share-messages.ts';
 import type { Violation } from '../checkers/all.ts';
 import { textOf } from './caller.ts';
 import { type CallingMember, type Running, startMembers, together } from './caller-members.ts';

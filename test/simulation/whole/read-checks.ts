@@ -1,5 +1,5 @@
 import type { Client } from '../../../src/client/api/client.ts';
-import { topicByName } from '../../../src/metadata/image.ts';
+import { topicByName } from '../../../src/core/metadata/image.ts';
 import type { Violation } from '../checkers/all.ts';
 import { follow, readKey } from './caller-reads.ts';
 import { type Company, readTopic, STRINGS, violationsFor } from './company.ts';

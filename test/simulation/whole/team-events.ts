@@ -1,6 +1,6 @@
 import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import { deletedTopics } from '../../../src/metadata/image.ts';
+import { deletedTopics } from '../../../src/core/metadata/image.ts';
 import { allDone, type Company, passwordOf, readTopic, STRINGS, WRITE_MS } from './company.ts';
 import {
   DAY_MS,

@@ -1,5 +1,5 @@
-import { partitionForKey } from '../../../src/codec/murmur2.ts';
-import { partitionName } from '../../../src/model/ids.ts';
+import { partitionForKey } from '../../../src/base/codec/murmur2.ts';
+import { partitionName } from '../../../src/base/model/ids.ts';
 import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';

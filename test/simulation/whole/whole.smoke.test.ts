@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { TopicId } from '../../../src/model/ids.ts';
+import type { TopicId } from '../../../src/base/model/ids.ts';
 import { effort } from '../../support/effort.ts';
 import { firstSeed } from '../../support/property-seed.ts';
 import { CUSTOMERS, Model, type Topic } from './model.ts';

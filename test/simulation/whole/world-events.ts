@@ -1,5 +1,5 @@
-import { SCHEDULED_TOPIC, topicByName } from '../../../src/metadata/image.ts';
-import { QUEUE_STATE_TOPIC } from '../../../src/metadata/queues.ts';
+import { SCHEDULED_TOPIC, topicByName } from '../../../src/core/metadata/image.ts';
+import { QUEUE_STATE_TOPIC } from '../../../src/core/metadata/queues.ts';
 import { allDone, type Company, passing, WRITE_MS } from './company.ts';
 import { scanDisks } from './disk-scan.ts';
 import { CUSTOMERS, DAY_MS, REMINDERS } from './model.ts';

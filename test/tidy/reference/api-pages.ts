@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { posix } from 'node:path';
 import { parseSync } from 'rolldown/utils';
-import { Errors } from '../../../src/model/errors.ts';
+import { Errors } from '../../../src/base/model/errors.ts';
 import { type Declaration, namesIn, readApi } from '../api.ts';
 import { root } from '../source-files.ts';
 import { code, link, type Pages, page, prose, table } from './markdown.ts';
@@ -10,7 +10,7 @@ import { advancedCalls } from './secondary.ts';
 /** Each file of `client/api/` has a page. These are the pages of what is declared elsewhere. */
 const ELSEWHERE: [path: RegExp, page: string][] = [
   [/^src\/testing\//, 'testing'],
-  [/^src\/(server|config)\//, 'server'],
+  [/^src\/(server|base\/config)\//, 'server'],
   [/errors/, 'errors'],
   [/acl|grants/, 'admin-access'],
   [/compression|partitioner/, 'producer'],
@@ -175,7 +175,7 @@ function inherited(base: string): string[][] {
 
 /** The values of a constant from which a public type is derived. */
 function valuesOf(constant: Declaration): string {
-  if (constant.path === 'src/model/errors.ts') {
+  if (constant.path === 'src/base/model/errors.ts') {
     const rows = Object.values(Errors).map(({ name, code: number, retriable, message }) => [
       code(name),
       `${number}`,

@@ -1,9 +1,9 @@
-import { leaderEpoch, nodeId } from '../../../src/model/ids.ts';
-import type { Member } from '../../../src/raft/configuration.ts';
-import type { Outcome } from '../../../src/raft/effects.ts';
-import type { Entry } from '../../../src/raft/entry.ts';
-import type { RaftMessage } from '../../../src/raft/messages.ts';
-import { DEFAULT_RAFT_CONFIG, type RaftConfig } from '../../../src/raft/raft-config.ts';
+import { leaderEpoch, nodeId } from '../../../src/base/model/ids.ts';
+import type { Member } from '../../../src/core/raft/configuration.ts';
+import type { Outcome } from '../../../src/core/raft/effects.ts';
+import type { Entry } from '../../../src/core/raft/entry.ts';
+import type { RaftMessage } from '../../../src/core/raft/messages.ts';
+import { DEFAULT_RAFT_CONFIG, type RaftConfig } from '../../../src/core/raft/raft-config.ts';
 import { nobodySendsTheImpossible } from '../../simulation/raft/checkers.ts';
 import {
   describeConfiguration,

@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from 'vitest';
+import { memoryEnv } from '../../../src/base/env/memory-env.ts';
 import { connect } from '../../../src/client/main.ts';
-import { memoryEnv } from '../../../src/env/memory-env.ts';
 import { startBroker } from '../../../src/testing/main.ts';
 import { varve } from './run-varve.ts';
 

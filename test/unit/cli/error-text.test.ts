@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
+import { RpcCode, RpcError } from '../../../src/base/rpc/transport.ts';
 import { errorText } from '../../../src/client/error-text.ts';
 import { errorOfCall } from '../../../src/client/errors.ts';
 import { connect } from '../../../src/client/main.ts';
-import { RpcCode, RpcError } from '../../../src/rpc/transport.ts';
 import { startCluster } from '../../../src/testing/main.ts';
 import { varveAtBroker } from './at-broker.ts';
 import { varve } from './run-varve.ts';

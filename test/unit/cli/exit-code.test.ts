@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { FileError } from '../../../src/base/env/ports.ts';
 import { CommandError, exitCodeOf, Interrupted } from '../../../src/cli/exit-code.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import { FileError } from '../../../src/env/ports.ts';
 
 test.each([
   ['UNKNOWN_TOPIC_OR_PARTITION', 3],

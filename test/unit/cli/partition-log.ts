@@ -1,5 +1,5 @@
-import type { FileSystem } from '../../../src/env/ports.ts';
-import { BatchBuilder } from '../../../src/records/batch-builder.ts';
+import type { FileSystem } from '../../../src/base/env/ports.ts';
+import { BatchBuilder } from '../../../src/core/records/batch-builder.ts';
 
 export const SEGMENT = '00000000000000000000.log';
 

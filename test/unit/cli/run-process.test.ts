@@ -12,7 +12,8 @@ test('help, version and completion load nothing heavy', () => {
     const packages = [...loaded].filter((name) => !name.startsWith('node:'));
     expect(packages.filter((name) => !SMALL.includes(name))).toEqual([]);
   }
-  const heavy = /^src\/(client\/main|rpc\/grpc\/|backup\/|server\/(?!version)|log\/(disk|write)\/)/;
+  const heavy =
+    /^src\/(client\/main|base\/rpc\/grpc\/|features\/backup\/|server\/(?!version)|core\/log\/(disk|write)\/)/;
   const loaded = [...loadedBy(sources, 'src/cli/run-process.ts')];
   expect(loaded.filter((path) => heavy.test(path))).toEqual([]);
 });

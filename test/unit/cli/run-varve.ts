@@ -1,8 +1,8 @@
 import { PassThrough, Readable, Writable } from 'node:stream';
+import { memoryEnv } from '../../../src/base/env/memory-env.ts';
 import type { CommandContext } from '../../../src/cli/command-context.ts';
 import { Output } from '../../../src/cli/output/output.ts';
 import { runCommandLine } from '../../../src/cli/run.ts';
-import { memoryEnv } from '../../../src/env/memory-env.ts';
 
 /** A stream that keeps what is written to it. */
 export class Captured extends Writable {

@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest';
+import { adminMethods } from '../../../src/base/rpc/api/services.ts';
 import { openClient } from '../../../src/client/client.ts';
 import { connect } from '../../../src/client/connect.ts';
-import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { NodeBroker } from '../../../src/server/wiring/node-broker.ts';
 import { anotherClient, brokerWorld, clientWorld } from '../../support/client-world.ts';
 

@@ -1,4 +1,7 @@
 import { expect, test } from 'vitest';
+import { Errors } from '../../../src/base/model/errors.ts';
+import { toErrorMessage } from '../../../src/base/rpc/error-message.ts';
+import { RpcCode, RpcError } from '../../../src/base/rpc/transport.ts';
 import {
   errorOfCall,
   errorOfMessage,
@@ -6,9 +9,6 @@ import {
   VarveError,
   VarveErrorCode,
 } from '../../../src/client/errors.ts';
-import { Errors } from '../../../src/model/errors.ts';
-import { toErrorMessage } from '../../../src/rpc/error-message.ts';
-import { RpcCode, RpcError } from '../../../src/rpc/transport.ts';
 
 test('the codes are those of the table and those of the client, each equal to its name', () => {
   expect(VarveErrorCode.NOT_LEADER_OR_FOLLOWER).toBe('NOT_LEADER_OR_FOLLOWER');

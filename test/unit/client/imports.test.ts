@@ -3,7 +3,7 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 
 const main = new URL('../../../src/client/main.ts', import.meta.url).href;
-const transport = new URL('../../../src/rpc/grpc/grpc-transport.ts', import.meta.url).href;
+const transport = new URL('../../../src/base/rpc/grpc/grpc-transport.ts', import.meta.url).href;
 const modules = ['client', 'codec', 'env', 'model', 'placement', 'records', 'rpc', 'telemetry'];
 
 /**
@@ -30,7 +30,8 @@ async function printedBy(program: string): Promise<string> {
   return stdout;
 }
 
-const moduleOf = (url: string): string | undefined => /\/src\/([^/]+)\//.exec(url)?.[1];
+const moduleOf = (url: string): string | undefined =>
+  /\/src\/(?:base\/|core\/)?([^/]+)\//.exec(url)?.[1];
 const packageOf = (url: string): string | undefined =>
   /.*\/node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(url)?.[1];
 

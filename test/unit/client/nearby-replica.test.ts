@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
+import { fetchMethod } from '../../../src/base/rpc/api/log-service.ts';
 import { openClient } from '../../../src/client/client.ts';
-import { fetchMethod } from '../../../src/rpc/api/log-service.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
-import { Recorder } from '../rpc/transport-world.ts';
+import { Recorder } from '../base/rpc/transport-world.ts';
 
 const IDS = [1, 2, 3];
 const RACKS = { 1: 'a', 2: 'b', 3: 'c' };

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import type { Grant } from '../../../src/base/model/grants.ts';
 import { outcomesOf } from '../../../src/client/admin/failed-items.ts';
 import type { Client } from '../../../src/client/api/client.ts';
-import type { Grant } from '../../../src/model/grants.ts';
 import { MemoryDatabase } from '../../support/memory-database.ts';
 import { type SecuredWorld, securedWorld } from '../../support/secured-world.ts';
 

@@ -8,9 +8,9 @@ import {
   int64,
   string,
   taggedStruct,
-} from '../../../src/kafka/fields.ts';
-import { versions } from '../../../src/kafka/versions.ts';
-import { INT32 } from '../../../src/kafka/wire-types.ts';
+} from '../../../src/api/kafka/fields.ts';
+import { versions } from '../../../src/api/kafka/versions.ts';
+import { INT32 } from '../../../src/api/kafka/wire-types.ts';
 import { parseDefinition } from '../../conformance/kafka/message-definition.ts';
 import { schemaDifferences } from '../../conformance/kafka/schema-differences.ts';
 

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { MutantError, mutated, parseMutant } from '../../mutants/mutant.ts';
 
 const TEXT = `bug: The sum is a difference.
-file: src/model/sum.ts
+file: src/base/model/sum.ts
 suite: codec
 
 find:
@@ -17,7 +17,7 @@ describe('the text of a mutant', () => {
     expect(parseMutant('model/sum', TEXT, 7)).toEqual({
       name: 'model/sum',
       bug: 'The sum is a difference.',
-      file: 'src/model/sum.ts',
+      file: 'src/base/model/sum.ts',
       suite: 'codec',
       seed: 7,
       find: '  return a + b;\n  // both',
@@ -52,6 +52,6 @@ describe('a mutant', () => {
     ['no place', 'return 1;'],
     ['two places', '  return a + b;\n  // both\n'.repeat(2)],
   ])('with %s is an error that names it', (_, source) => {
-    expect(() => mutated(mutant, source)).toThrow(/model\/sum.*src\/model\/sum\.ts/s);
+    expect(() => mutated(mutant, source)).toThrow(/model\/sum.*src\/base\/model\/sum\.ts/s);
   });
 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { replaceFile } from '../../../src/env/replace-file.ts';
-import { nodeCaller } from '../../../src/model/caller.ts';
-import { aclsOf } from '../../../src/model/grants.ts';
+import { replaceFile } from '../../../src/base/env/replace-file.ts';
+import { nodeCaller } from '../../../src/base/model/caller.ts';
+import { aclsOf } from '../../../src/base/model/grants.ts';
 import { atLevel } from '../../support/older-level.ts';
 import { ServerCluster } from '../../support/server-cluster.ts';
 import { tokenIssuer } from '../../support/token-issuer.ts';

@@ -2,8 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { silentLogger } from '../../../src/base/telemetry/logger.ts';
 import { type StartServerOptions, startServer } from '../../../src/server/main.ts';
-import { silentLogger } from '../../../src/telemetry/logger.ts';
 
 let folder: string;
 beforeEach(async () => {

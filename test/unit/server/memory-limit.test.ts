@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { parseSettings } from '../../../src/base/config/parse-settings.ts';
 import { connect } from '../../../src/client/main.ts';
-import { parseSettings } from '../../../src/config/parse-settings.ts';
 import { startServer } from '../../../src/server/main.ts';
 import {
   fitMemory,

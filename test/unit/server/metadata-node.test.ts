@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { adminMethods } from '../../../src/rpc/api/services.ts';
+import { adminMethods } from '../../../src/base/rpc/api/services.ts';
 import { ServerCluster } from '../../support/server-cluster.ts';
 
 test('three nodes are one cluster: each knows the topics that any of them was asked for', async () => {

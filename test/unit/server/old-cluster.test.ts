@@ -1,12 +1,12 @@
 import { afterEach, expect, test, vi } from 'vitest';
+import { offset } from '../../../src/base/model/ids.ts';
 import { openClient } from '../../../src/client/client.ts';
-import { RETRY_MS } from '../../../src/log/derived/producers/producer-table.ts';
-import type { Log } from '../../../src/log/log.ts';
-import { LogDirectory } from '../../../src/log/log-directory.ts';
-import { offset } from '../../../src/model/ids.ts';
+import { RETRY_MS } from '../../../src/core/log/derived/producers/producer-table.ts';
+import type { Log } from '../../../src/core/log/log.ts';
+import { LogDirectory } from '../../../src/core/log/log-directory.ts';
 import { OperatedCluster } from '../../support/client-world.ts';
 import { cpuMs } from '../../support/cpu-time.ts';
-import { makeBatch } from '../log/log-world.ts';
+import { makeBatch } from '../core/log/log-world.ts';
 
 const TEXT = { key: 'string', value: 'string' } as const;
 const DAY_MS = 86_400_000;

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import { QuorumAdmin } from '../../../src/controller/quorum-admin.ts';
-import { adminMethods } from '../../../src/rpc/api/services.ts';
+import { adminMethods } from '../../../src/base/rpc/api/services.ts';
+import { QuorumAdmin } from '../../../src/core/controller/quorum-admin.ts';
 import { clientWorld } from '../../support/client-world.ts';
 import { effort } from '../../support/effort.ts';
 import { ServerCluster } from '../../support/server-cluster.ts';

@@ -1,14 +1,14 @@
-import type { Env } from '../../../src/env/ports.ts';
-import { produceMethod } from '../../../src/rpc/api/log-service.ts';
-import { adminMethods } from '../../../src/rpc/api/services.ts';
-import { InProcessTransport } from '../../../src/rpc/in-process/in-process-transport.ts';
-import { call, type Method, openStream } from '../../../src/rpc/method.ts';
-import type { Channel, RpcStatus } from '../../../src/rpc/transport.ts';
+import type { Env } from '../../../src/base/env/ports.ts';
+import { produceMethod } from '../../../src/base/rpc/api/log-service.ts';
+import { adminMethods } from '../../../src/base/rpc/api/services.ts';
+import { InProcessTransport } from '../../../src/base/rpc/in-process/in-process-transport.ts';
+import { call, type Method, openStream } from '../../../src/base/rpc/method.ts';
+import type { Channel, RpcStatus } from '../../../src/base/rpc/transport.ts';
+import { noMetrics } from '../../../src/base/telemetry/no-metrics.ts';
 import { Server } from '../../../src/server/server.ts';
-import { noMetrics } from '../../../src/telemetry/no-metrics.ts';
 import { type SimulatedMachine, simulatedEnv } from '../../simulation/env/simulated-env.ts';
 import { type LogLine, recordingLogger } from '../../support/recording-logger.ts';
-import { makeBatch } from '../log/log-world.ts';
+import { makeBatch } from '../core/log/log-world.ts';
 
 const MIB = 1024 * 1024;
 

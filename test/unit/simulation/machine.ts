@@ -1,4 +1,4 @@
-import type { Env, File } from '../../../src/env/ports.ts';
+import type { Env, File } from '../../../src/base/env/ports.ts';
 import { type SimulatedMachine, simulatedEnv } from '../../simulation/env/simulated-env.ts';
 
 export const SEEDS = 200;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { delay } from '../../../src/env/abortable.ts';
-import type { Env, FileError } from '../../../src/env/ports.ts';
+import { delay } from '../../../src/base/env/abortable.ts';
+import type { Env, FileError } from '../../../src/base/env/ports.ts';
 import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
 import { bytes, durableFile, outcomes, SEEDS, textOf } from './machine.ts';
 

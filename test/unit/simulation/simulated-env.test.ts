@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Env } from '../../../src/env/ports.ts';
+import type { Env } from '../../../src/base/env/ports.ts';
 import { Scheduler } from '../../simulation/env/scheduler.ts';
 import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
 import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';

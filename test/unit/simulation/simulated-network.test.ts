@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { RpcError } from '../../../src/rpc/transport.ts';
+import { RpcError } from '../../../src/base/rpc/transport.ts';
 import { Scheduler } from '../../simulation/env/scheduler.ts';
 import { SimulatedMachine } from '../../simulation/env/simulated-env.ts';
 import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';

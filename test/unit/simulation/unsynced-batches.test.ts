@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Env, KeyValueStore } from '../../../src/env/ports.ts';
+import type { Env, KeyValueStore } from '../../../src/base/env/ports.ts';
 import { EveryFate, RandomFate } from '../../simulation/env/fate.ts';
 import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';
 import { UnsyncedBatches } from '../../simulation/env/unsynced-batches.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Env } from '../../../src/env/ports.ts';
+import type { Env } from '../../../src/base/env/ports.ts';
 import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
 import { bytes, durableFile, outcomes, SEEDS, textOf } from './machine.ts';
 

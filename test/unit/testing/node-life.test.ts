@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import { memoryEnv } from '../../../src/env/memory-env.ts';
+import { memoryEnv } from '../../../src/base/env/memory-env.ts';
 import { NodeLife } from '../../../src/testing/node-life.ts';
 
 test('after its death no timer of a node fires', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type ListenOptions, RpcCode, type Transport } from '../../../src/rpc/transport.ts';
+import { type ListenOptions, RpcCode, type Transport } from '../../../src/base/rpc/transport.ts';
 import { PeerNetwork, peerAddress } from '../../../src/testing/peer-network.ts';
 
 const limits = { maxMessageBytes: 100 } as ListenOptions;

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { type LogFields, silentLogger } from '../../../src/telemetry/logger.ts';
+import { type LogFields, silentLogger } from '../../../src/base/telemetry/logger.ts';
 import { startBroker, type TestBroker } from '../../../src/testing/main.ts';
 import { KafkaCaller } from '../../support/kafka-caller.ts';
 import { TemporaryFolder } from '../../support/processes.ts';

@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
+import { parseAddress } from '../../../src/base/rpc/address.ts';
+import { silentLogger } from '../../../src/base/telemetry/logger.ts';
 import type { Client } from '../../../src/client/main.ts';
-import { parseAddress } from '../../../src/rpc/address.ts';
-import { silentLogger } from '../../../src/telemetry/logger.ts';
 import { startCluster } from '../../../src/testing/main.ts';
 import { KafkaCaller } from '../../support/kafka-caller.ts';
 import { type LogLine, recordingLogger } from '../../support/recording-logger.ts';

@@ -1,4 +1,8 @@
 import type { Command } from 'commander';
+import { type Ailment, ailments } from '../../../base/model/ailments.ts';
+import { printable } from '../../../base/model/printable.ts';
+import { adviceText, isWarning, type Problem } from '../../../base/model/problems.ts';
+import { counted } from '../../../base/model/quantities.ts';
 import { VarveError } from '../../../client/errors.ts';
 import {
   type AilingPartition,
@@ -10,10 +14,6 @@ import {
 import { silentIdsOf, versionsText } from '../../../client/health/observed.ts';
 import { findProblems, transactionName } from '../../../client/health/verdict.ts';
 import { leaderText } from '../../../client/health/waits.ts';
-import { type Ailment, ailments } from '../../../model/ailments.ts';
-import { printable } from '../../../model/printable.ts';
-import { adviceText, isWarning, type Problem } from '../../../model/problems.ts';
-import { counted } from '../../../model/quantities.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import { brokersOf, withClient } from '../../cluster/connection.ts';
 import type { CommandContext } from '../../command-context.ts';

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { counted, sizeText } from '../../../base/model/quantities.ts';
 import { describesAll } from '../../../client/admin/describes-all.ts';
 import { outcomesOf } from '../../../client/admin/failed-items.ts';
 import {
@@ -8,15 +9,14 @@ import {
   targetIdsOf,
 } from '../../../client/admin/partitions.ts';
 import type { Admin, RebalancePlan } from '../../../client/main.ts';
-import { counted, sizeText } from '../../../model/quantities.ts';
-import { BALANCING_ENDED, endBalancing } from '../../../operations/automatic-repair.ts';
+import { BALANCING_ENDED, endBalancing } from '../../../tools/operations/automatic-repair.ts';
 import {
   copiedBytesOf,
   loadCells,
   MOVE_RATE_KEY,
   moveRows,
-} from '../../../operations/rebalance-text.ts';
-import { validated } from '../../../operations/validation.ts';
+} from '../../../tools/operations/rebalance-text.ts';
+import { validated } from '../../../tools/operations/validation.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import { awaiting, type Move, untilMoved } from '../../cluster/until-moved.ts';
 import { type CommandResult, withAdmin } from '../../cluster/with-admin.ts';

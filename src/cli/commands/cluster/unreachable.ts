@@ -1,6 +1,6 @@
-import { withTimeout } from '../../../env/abortable.ts';
-import { printable } from '../../../model/printable.ts';
-import { formatAddress, parseAddress } from '../../../rpc/address.ts';
+import { withTimeout } from '../../../base/env/abortable.ts';
+import { printable } from '../../../base/model/printable.ts';
+import { formatAddress, parseAddress } from '../../../base/rpc/address.ts';
 import type { CommandContext } from '../../command-context.ts';
 
 const DEFAULT_PORTS = { grpc: 9095, http: 9644 };

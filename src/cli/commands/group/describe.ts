@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
+import { eventText } from '../../../base/model/event-text.ts';
+import { printable } from '../../../base/model/printable.ts';
 import { describesAll } from '../../../client/admin/describes-all.ts';
 import type { GroupDescription, GroupMember } from '../../../client/main.ts';
-import { eventText } from '../../../model/event-text.ts';
-import { printable } from '../../../model/printable.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import { withClient } from '../../cluster/connection.ts';
 import type { CommandContext } from '../../command-context.ts';

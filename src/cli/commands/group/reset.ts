@@ -1,10 +1,10 @@
 import { type Command, Option } from 'commander';
+import { fileText, garbledLine, SAVE_AS_UTF8 } from '../../../base/config/file-text.ts';
+import type { TopicPartition } from '../../../base/model/ids.ts';
+import { printable } from '../../../base/model/printable.ts';
 import { outcomesOf } from '../../../client/admin/failed-items.ts';
 import { VarveError } from '../../../client/errors.ts';
 import type { Admin, OffsetReset } from '../../../client/main.ts';
-import { fileText, garbledLine, SAVE_AS_UTF8 } from '../../../config/file-text.ts';
-import type { TopicPartition } from '../../../model/ids.ts';
-import { printable } from '../../../model/printable.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import {
   addPartitions,

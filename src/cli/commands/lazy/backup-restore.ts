@@ -1,15 +1,15 @@
-import type { BackupDeps } from '../../../backup/copies.ts';
-import type { Manifest } from '../../../backup/manifest.ts';
+import { delay } from '../../../base/env/abortable.ts';
+import { counted } from '../../../base/model/quantities.ts';
+import { DamageError } from '../../../base/object-store/store.ts';
+import type { BackupDeps } from '../../../features/backup/copies.ts';
+import type { Manifest } from '../../../features/backup/manifest.ts';
 import {
   type Plan,
   promoteFromStandby,
   type Restored,
   restoreBackup,
-} from '../../../backup/restore.ts';
-import { followBackups } from '../../../backup/standby/follow.ts';
-import { delay } from '../../../env/abortable.ts';
-import { counted } from '../../../model/quantities.ts';
-import { DamageError } from '../../../object-store/store.ts';
+} from '../../../features/backup/restore.ts';
+import { followBackups } from '../../../features/backup/standby/follow.ts';
 import type { KeyValues } from '../../arguments/option-values.ts';
 import type { ConnectionOptions } from '../../cluster/connection.ts';
 import type { CommandContext } from '../../command-context.ts';

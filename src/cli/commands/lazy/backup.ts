@@ -1,29 +1,29 @@
 import { stat, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { Archive } from '../../../backup/archive.ts';
-import { Cluster, isPassing } from '../../../backup/cluster.ts';
-import { backUpContinuously, RETRY_MS } from '../../../backup/continuous.ts';
-import { type BackupDeps, createBackup } from '../../../backup/create.ts';
-import type { LeaseDeps } from '../../../backup/lease.ts';
-import type { Manifest } from '../../../backup/manifest.ts';
-import { pruneBackups } from '../../../backup/prune.ts';
-import { keeping } from '../../../backup/prune-rules.ts';
-import { whileReading } from '../../../backup/read-leases.ts';
-import { Transfer } from '../../../backup/transfer.ts';
+import { fileText } from '../../../base/config/file-text.ts';
+import { delay } from '../../../base/env/abortable.ts';
+import { FileError } from '../../../base/env/ports.ts';
+import { nameList } from '../../../base/model/name-list.ts';
+import { printable } from '../../../base/model/printable.ts';
+import { counted } from '../../../base/model/quantities.ts';
+import { storeAt } from '../../../base/object-store/open-store.ts';
+import { Archive } from '../../../features/backup/archive.ts';
+import { Cluster, isPassing } from '../../../features/backup/cluster.ts';
+import { backUpContinuously, RETRY_MS } from '../../../features/backup/continuous.ts';
+import { type BackupDeps, createBackup } from '../../../features/backup/create.ts';
+import type { LeaseDeps } from '../../../features/backup/lease.ts';
+import type { Manifest } from '../../../features/backup/manifest.ts';
+import { pruneBackups } from '../../../features/backup/prune.ts';
+import { keeping } from '../../../features/backup/prune-rules.ts';
+import { whileReading } from '../../../features/backup/read-leases.ts';
+import { Transfer } from '../../../features/backup/transfer.ts';
 import {
   type BackupSummary,
   type Damage,
   listBackups,
   summaryOf,
   verifyBackups,
-} from '../../../backup/upkeep.ts';
-import { fileText } from '../../../config/file-text.ts';
-import { delay } from '../../../env/abortable.ts';
-import { FileError } from '../../../env/ports.ts';
-import { nameList } from '../../../model/name-list.ts';
-import { printable } from '../../../model/printable.ts';
-import { counted } from '../../../model/quantities.ts';
-import { storeAt } from '../../../object-store/open-store.ts';
+} from '../../../features/backup/upkeep.ts';
 import { type ConnectionOptions, withClient } from '../../cluster/connection.ts';
 import { type CommandResult, printResult } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
@@ -140,7 +140,7 @@ export async function untilStopped(
 
 /** `varve backup keygen` */
 export async function keygen(file: string, context: CommandContext): Promise<void> {
-  const { newKey } = await import('../../../object-store/age-key.ts');
+  const { newKey } = await import('../../../base/object-store/age-key.ts');
   const key = await newKey();
   await writeFile(file, key, { flag: 'wx', mode: 0o600, flush: true }).catch((cause) => {
     if (cause.code !== 'EEXIST') throw new FileError(cause.code, file, 'write', { cause });
@@ -277,7 +277,7 @@ async function open(
     throw new CommandError(ExitCode.usage, `${place} must be a folder or s3://BUCKET/PREFIX`);
   if (keyFile !== undefined) {
     const text = fileText(await env.files.readFile(keyFile));
-    const { EncryptedStore } = await import('../../../backup/encrypted-store.ts');
+    const { EncryptedStore } = await import('../../../features/backup/encrypted-store.ts');
     store = await EncryptedStore.open(
       store,
       { file: keyFile, text },

@@ -1,6 +1,6 @@
-import type { Plan } from '../../../kafka-import/plan/plan.ts';
-import { printable } from '../../../model/printable.ts';
-import { counted } from '../../../model/quantities.ts';
+import { printable } from '../../../base/model/printable.ts';
+import { counted } from '../../../base/model/quantities.ts';
+import type { Plan } from '../../../features/kafka-import/plan/plan.ts';
 import { formatColumns } from '../../output/columns.ts';
 import { formatBytes } from '../../output/progress.ts';
 

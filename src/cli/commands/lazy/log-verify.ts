@@ -1,5 +1,5 @@
-import { EVICTED_FILE } from '../../../log/format/evicted-part.ts';
-import { verifyFolder } from '../../../log/recovery/inspect.ts';
+import { EVICTED_FILE } from '../../../core/log/format/evicted-part.ts';
+import { verifyFolder } from '../../../core/log/recovery/inspect.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { countReads } from '../../input/counted-files.ts';

@@ -1,9 +1,9 @@
+import { printable } from '../../../base/model/printable.ts';
 import { BRIEFLY, orNothing } from '../../../client/admin/briefly.ts';
 import { errorText } from '../../../client/error-text.ts';
-import { printable } from '../../../model/printable.ts';
-import { impactsOfFilling } from '../../../operations/queue-impact.ts';
-import { type Append, appendsOf, isMarker } from '../../../operations/stores/appends.ts';
-import { exposureOfCopy } from '../../../operations/stores/copy-exposure.ts';
+import { impactsOfFilling } from '../../../tools/operations/queue-impact.ts';
+import { type Append, appendsOf, isMarker } from '../../../tools/operations/stores/appends.ts';
+import { exposureOfCopy } from '../../../tools/operations/stores/copy-exposure.ts';
 import {
   type CopyPlan,
   closeStore,
@@ -12,10 +12,10 @@ import {
   openWholeStore,
   planCopy,
   StoreCopy,
-} from '../../../operations/stores/copy-store.ts';
-import type { Filling, Target } from '../../../operations/stores/filling.ts';
-import { beginImport } from '../../../operations/stores/import-events.ts';
-import type { Store, StoreDeps } from '../../../operations/stores/store.ts';
+} from '../../../tools/operations/stores/copy-store.ts';
+import type { Filling, Target } from '../../../tools/operations/stores/filling.ts';
+import { beginImport } from '../../../tools/operations/stores/import-events.ts';
+import type { Store, StoreDeps } from '../../../tools/operations/stores/store.ts';
 import { type ConnectionOptions, withClient } from '../../cluster/connection.ts';
 import type { AdminOptions } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';

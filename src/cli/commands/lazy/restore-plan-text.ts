@@ -1,8 +1,8 @@
-import type { Plan } from '../../../backup/restore.ts';
-import { aclText } from '../../../model/acl.ts';
-import { nameList } from '../../../model/name-list.ts';
-import { printable } from '../../../model/printable.ts';
-import { counted } from '../../../model/quantities.ts';
+import { aclText } from '../../../base/model/acl.ts';
+import { nameList } from '../../../base/model/name-list.ts';
+import { printable } from '../../../base/model/printable.ts';
+import { counted } from '../../../base/model/quantities.ts';
+import type { Plan } from '../../../features/backup/restore.ts';
 import { formatColumns } from '../../output/columns.ts';
 import { formatAge, formatBytes } from '../../output/progress.ts';
 

@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
-import { CorruptError } from '../../../codec/reader.ts';
-import { StoreLockedError } from '../../../env/ports.ts';
-import { decodeMetadataRecord } from '../../../metadata/metadata-record-codec.ts';
-import { decodeRecords } from '../../../quorum/quorum-entry.ts';
-import type { LoadedMetadata } from '../../../quorum/storage/metadata-store.ts';
-import { MetadataStore } from '../../../quorum/storage/metadata-store.ts';
-import type { Configuration, Member } from '../../../raft/configuration.ts';
+import { CorruptError } from '../../../base/codec/reader.ts';
+import { StoreLockedError } from '../../../base/env/ports.ts';
+import { decodeMetadataRecord } from '../../../core/metadata/metadata-record-codec.ts';
+import { decodeRecords } from '../../../core/quorum/quorum-entry.ts';
+import type { LoadedMetadata } from '../../../core/quorum/storage/metadata-store.ts';
+import { MetadataStore } from '../../../core/quorum/storage/metadata-store.ts';
+import type { Configuration, Member } from '../../../core/raft/configuration.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { ChunkedOutput } from '../../output/chunked-output.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { planTopicSteps, type TopicStep } from '../../../operations/topic-plan.ts';
+import { planTopicSteps, type TopicStep } from '../../../tools/operations/topic-plan.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import { addItem, addKeyValue, wholeNumber } from '../../arguments/option-values.ts';
 import { withAdmin } from '../../cluster/with-admin.ts';

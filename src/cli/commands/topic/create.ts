@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { Admin, CreatedTopic } from '../../../client/main.ts';
-import { impactsOfCompression } from '../../../operations/compression-impact.ts';
-import { adviceOn } from '../../../operations/topic-plan.ts';
+import { impactsOfCompression } from '../../../tools/operations/compression-impact.ts';
+import { adviceOn } from '../../../tools/operations/topic-plan.ts';
 import { addAdminOptions, type OptionsOf } from '../../arguments/declare.ts';
 import { addKeyValue, wholeNumber } from '../../arguments/option-values.ts';
 import type { KeyIndex } from '../../cluster/keyed-topics.ts';

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
+import { counted, utcText } from '../../../base/model/quantities.ts';
 import { outcomesOf } from '../../../client/admin/failed-items.ts';
 import { errorText } from '../../../client/error-text.ts';
 import { VarveError } from '../../../client/errors.ts';
-import { counted, utcText } from '../../../model/quantities.ts';
-import { deletionImpacts } from '../../../operations/assess-impact.ts';
-import { hasLoss } from '../../../operations/impact.ts';
+import { deletionImpacts } from '../../../tools/operations/assess-impact.ts';
+import { hasLoss } from '../../../tools/operations/impact.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import { addKeyValue, someText } from '../../arguments/option-values.ts';
 import { withClient } from '../../cluster/connection.ts';

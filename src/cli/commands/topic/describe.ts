@@ -1,4 +1,7 @@
 import type { Command } from 'commander';
+import { printable } from '../../../base/model/printable.ts';
+import { sizeText } from '../../../base/model/quantities.ts';
+import { showsCompression } from '../../../base/model/topic-compression.ts';
 import { orNothing } from '../../../client/admin/briefly.ts';
 import { findWaits, leaderText, type WaitOf } from '../../../client/health/waits.ts';
 import type {
@@ -7,10 +10,7 @@ import type {
   TieredPartition,
   TopicDescription,
 } from '../../../client/main.ts';
-import { hasNoEffect } from '../../../log/inert-settings.ts';
-import { printable } from '../../../model/printable.ts';
-import { sizeText } from '../../../model/quantities.ts';
-import { showsCompression } from '../../../model/topic-compression.ts';
+import { hasNoEffect } from '../../../core/log/inert-settings.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import { withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';

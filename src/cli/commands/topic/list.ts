@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
+import { nameList } from '../../../base/model/name-list.ts';
+import { utcText } from '../../../base/model/quantities.ts';
 import { VarveError } from '../../../client/errors.ts';
 import type { Admin } from '../../../client/main.ts';
-import { nameList } from '../../../model/name-list.ts';
-import { utcText } from '../../../model/quantities.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import { offsetsOf } from '../../cluster/topic-offsets.ts';
 import { type CommandResult, withAdmin } from '../../cluster/with-admin.ts';

@@ -1,4 +1,4 @@
-import type { AsyncScope } from '../../../env/async-scopes.ts';
+import type { AsyncScope } from '../../../base/env/async-scopes.ts';
 import type { HandlerContext } from '../../api/group.ts';
 import type { AnyRecord } from '../../client-env.ts';
 import type { Failure } from '../../consumer/pull-iterator.ts';

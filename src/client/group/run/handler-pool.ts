@@ -1,7 +1,7 @@
-import { runInScope } from '../../../env/async-scopes.ts';
-import type { Timer } from '../../../env/ports.ts';
-import { partitionName } from '../../../model/ids.ts';
-import { onceEvery } from '../../../telemetry/once-every.ts';
+import { runInScope } from '../../../base/env/async-scopes.ts';
+import type { Timer } from '../../../base/env/ports.ts';
+import { partitionName } from '../../../base/model/ids.ts';
+import { onceEvery } from '../../../base/telemetry/once-every.ts';
 import type { Handler } from '../../api/group.ts';
 import type { AnyRecord, ClientEnv } from '../../client-env.ts';
 import { VarveError } from '../../errors.ts';

@@ -1,4 +1,4 @@
-import type { Timer } from '../../../env/ports.ts';
+import type { Timer } from '../../../base/env/ports.ts';
 import type { ConsumerRecord } from '../../api/records.ts';
 import type { AnyRecord } from '../../client-env.ts';
 import type { Failure } from '../../consumer/pull-iterator.ts';

@@ -1,4 +1,4 @@
-import type { Timers } from '../../../env/ports.ts';
+import type { Timers } from '../../../base/env/ports.ts';
 import { onceATurn } from '../../once-a-turn.ts';
 
 /**

@@ -1,5 +1,5 @@
-import type { AsyncScope } from '../../../env/async-scopes.ts';
-import { type Backoff, backoffMs } from '../../../env/backoff.ts';
+import type { AsyncScope } from '../../../base/env/async-scopes.ts';
+import { type Backoff, backoffMs } from '../../../base/env/backoff.ts';
 import type { Handler } from '../../api/group.ts';
 import type { AnyRecord, ClientEnv } from '../../client-env.ts';
 import type { EventLoopYielder } from '../../consumer/event-loop-yielder.ts';

@@ -1,6 +1,6 @@
 import { deepStrictEqual, match, ok } from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { readSetting } from '../../../../src/config/setting.ts';
+import { readSetting } from '../../../../src/base/config/setting.ts';
 import { allSettings } from '../../../../src/server/all-settings.ts';
 import type { Suite } from '../../check.ts';
 import { execute } from '../../command.ts';

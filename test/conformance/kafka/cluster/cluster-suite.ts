@@ -1,7 +1,7 @@
 import { match, rejects, strictEqual } from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
+import { LOWEST_LEVEL, NEWEST_LEVEL } from '../../../../src/base/model/features.ts';
 import { type Client, connect } from '../../../../src/client/main.ts';
-import { LOWEST_LEVEL, NEWEST_LEVEL } from '../../../../src/model/features.ts';
 import { giveReleased } from '../../../integration/directory-content.ts';
 import {
   ClusterProcesses,

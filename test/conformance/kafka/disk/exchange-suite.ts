@@ -1,6 +1,6 @@
 import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
+import type { CompressionName } from '../../../../src/base/codec/compression.ts';
 import { connect } from '../../../../src/client/main.ts';
-import type { CompressionName } from '../../../../src/codec/compression.ts';
 import { freePort } from '../../../support/ports.ts';
 import { BrokerProcess } from '../../../support/processes.ts';
 import type { Suite } from '../../check.ts';

@@ -2,7 +2,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { delimiter } from 'node:path';
 import { createInterface } from 'node:readline';
-import type { CompressionName } from '../../../../src/codec/compression.ts';
+import type { CompressionName } from '../../../../src/base/codec/compression.ts';
 import type { PortableRecord } from '../../records.ts';
 import { JVM_FLAGS } from './java-programs.ts';
 

@@ -1,6 +1,6 @@
 import { deepStrictEqual, ok, rejects } from 'node:assert/strict';
-import { Errors } from '../../../../src/model/errors.ts';
-import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
+import { Errors } from '../../../../src/base/model/errors.ts';
+import { BatchBuilder } from '../../../../src/core/records/batch-builder.ts';
 import { until } from '../../../support/cluster-processes.ts';
 import { KafkaCaller, produceRequest } from '../../../support/kafka-caller.ts';
 import type { Program } from '../client.ts';

@@ -1,6 +1,6 @@
 import { deepStrictEqual, rejects } from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Errors } from '../../../../src/model/errors.ts';
+import { Errors } from '../../../../src/base/model/errors.ts';
 import { until } from '../../../support/cluster-processes.ts';
 import { askOnce } from '../coordinators.ts';
 import type { Feature } from '../features.ts';

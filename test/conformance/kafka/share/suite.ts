@@ -1,5 +1,5 @@
 import { deepStrictEqual, match, ok, strictEqual } from 'node:assert/strict';
-import { partitionOfKey } from '../../../../src/coordinator/shard-topic.ts';
+import { partitionOfKey } from '../../../../src/core/coordinator/shard-topic.ts';
 import type { Suite } from '../../check.ts';
 import { ShareScene } from './share-scene.ts';
 import type { ShareClient } from './share-worker.ts';

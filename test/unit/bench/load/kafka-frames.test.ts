@@ -7,11 +7,11 @@ import {
   produce,
   produceErrorAt,
 } from '../../../../bench/load/kafka-frames.ts';
-import { ByteReader } from '../../../../src/codec/reader.ts';
-import { servedApis } from '../../../../src/kafka/api-table.ts';
-import { readClientId, readRequestHeader } from '../../../../src/kafka/request-header.ts';
-import { includes } from '../../../../src/kafka/versions.ts';
-import { makeBatch } from '../../log/log-world.ts';
+import { servedApis } from '../../../../src/api/kafka/api-table.ts';
+import { readClientId, readRequestHeader } from '../../../../src/api/kafka/request-header.ts';
+import { includes } from '../../../../src/api/kafka/versions.ts';
+import { ByteReader } from '../../../../src/base/codec/reader.ts';
+import { makeBatch } from '../../core/log/log-world.ts';
 
 const requests = { apiVersions, metadata: metadata('t'), createTopic: createTopic('t') };
 

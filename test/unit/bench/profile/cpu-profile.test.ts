@@ -26,7 +26,11 @@ describe('a profile of the processor', () => {
   test('a function that calls itself is counted once in its total', () => {
     const { root } = activityOf(profile, [wholeOf(profile)], '/repo/');
     const append = functionTimes(root).find(({ name }) => name === 'append');
-    expect(append).toMatchObject({ place: 'src/log/log.ts:42', selfUs: 2_000, totalUs: 2_000 });
+    expect(append).toMatchObject({
+      place: 'src/core/log/log.ts:42',
+      selfUs: 2_000,
+      totalUs: 2_000,
+    });
   });
 
   test('files of packages are named from their package on', () => {

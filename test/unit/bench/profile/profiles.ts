@@ -15,8 +15,8 @@ export const profile: CpuProfile = {
   nodes: [
     { id: 1, callFrame: frame('(root)'), children: [2, 5, 6] },
     { id: 2, callFrame: frame('', 'file:///repo/src/cli/main.ts', 9), children: [3] },
-    { id: 3, callFrame: frame('append', 'file:///repo/src/log/log.ts', 41), children: [4] },
-    { id: 4, callFrame: frame('append', 'file:///repo/src/log/log.ts', 41) },
+    { id: 3, callFrame: frame('append', 'file:///repo/src/core/log/log.ts', 41), children: [4] },
+    { id: 4, callFrame: frame('append', 'file:///repo/src/core/log/log.ts', 41) },
     { id: 5, callFrame: frame('(garbage collector)') },
     { id: 6, callFrame: frame('(idle)') },
   ],

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { nodeEnv } from '../../../../src/base/env/node-env.ts';
 import type { ConnectOptions } from '../../../../src/client/main.ts';
 import { connect, VarveError } from '../../../../src/client/main.ts';
-import { nodeEnv } from '../../../../src/env/node-env.ts';
 import { varveAtBroker } from '../at-broker.ts';
 import { varve } from '../run-varve.ts';
 

@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from 'vitest';
+import { nodeEnv } from '../../../../src/base/env/node-env.ts';
 import { Interrupted } from '../../../../src/cli/exit-code.ts';
-import { nodeEnv } from '../../../../src/env/node-env.ts';
 import { varveAtBroker } from '../at-broker.ts';
 import { BrokenPipe, Captured, varve } from '../run-varve.ts';
 

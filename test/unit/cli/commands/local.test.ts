@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
+import { memoryEnv } from '../../../../src/base/env/memory-env.ts';
 import type { CommandContext } from '../../../../src/cli/command-context.ts';
 import { ExitCode, Interrupted } from '../../../../src/cli/exit-code.ts';
 import { VarveError } from '../../../../src/client/errors.ts';
-import { memoryEnv } from '../../../../src/env/memory-env.ts';
 import { varve } from '../run-varve.ts';
 
 /** Processes that do what a test says. */

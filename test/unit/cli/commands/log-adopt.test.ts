@@ -1,6 +1,6 @@
 import { cpSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { nodeEnv } from '../../../../src/env/node-env.ts';
+import { nodeEnv } from '../../../../src/base/env/node-env.ts';
 import { startBroker } from '../../../../src/testing/main.ts';
 import { TemporaryFolder } from '../../../support/processes.ts';
 import { varve } from '../run-varve.ts';

@@ -1,8 +1,8 @@
 import { PassThrough, Readable } from 'node:stream';
 import { expect, test } from 'vitest';
+import { nodeEnv } from '../../../../src/base/env/node-env.ts';
+import type { Env } from '../../../../src/base/env/ports.ts';
 import { Interrupted } from '../../../../src/cli/exit-code.ts';
-import { nodeEnv } from '../../../../src/env/node-env.ts';
-import type { Env } from '../../../../src/env/ports.ts';
 import { startBroker } from '../../../../src/testing/main.ts';
 import { varveAtBroker } from '../at-broker.ts';
 import { BrokenPipe, Captured } from '../run-varve.ts';

@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from 'vitest';
+import { memoryEnv } from '../../../../src/base/env/memory-env.ts';
 import { Interrupted } from '../../../../src/cli/exit-code.ts';
-import { memoryEnv } from '../../../../src/env/memory-env.ts';
 import { HeldTimers } from '../../../support/held-timers.ts';
 import { varveAtBroker } from '../at-broker.ts';
 import { Captured, type RunOptions } from '../run-varve.ts';

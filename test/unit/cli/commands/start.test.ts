@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
 import { expect, test } from 'vitest';
+import { memoryEnv } from '../../../../src/base/env/memory-env.ts';
+import { replaceFile } from '../../../../src/base/env/replace-file.ts';
 import { Interrupted } from '../../../../src/cli/exit-code.ts';
-import { memoryEnv } from '../../../../src/env/memory-env.ts';
-import { replaceFile } from '../../../../src/env/replace-file.ts';
 import { type StartServerOptions, startServer } from '../../../../src/server/main.ts';
 import { TemporaryFolder } from '../../../support/processes.ts';
 import { BrokenPipe, Captured, type RunOptions, varve } from '../run-varve.ts';

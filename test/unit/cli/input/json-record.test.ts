@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { recordFields } from '../../../../src/base/codec/record-text.ts';
 import { parseJsonRecord } from '../../../../src/cli/input/json-record.ts';
-import { recordFields } from '../../../../src/codec/record-text.ts';
 
 const parse = (text: string) => parseJsonRecord(Buffer.from(text));
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { NodeTimers } from '../../../../src/base/env/node-timers.ts';
 import { AcknowledgementReport } from '../../../../src/cli/output/acknowledgement-report.ts';
 import { Output } from '../../../../src/cli/output/output.ts';
-import { NodeTimers } from '../../../../src/env/node-timers.ts';
 import { BrokenPipe, Captured } from '../run-varve.ts';
 
 function report(stream: Captured) {

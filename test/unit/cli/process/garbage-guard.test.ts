@@ -36,7 +36,7 @@ function mostMib(limitBytes: number, afterEach: string): number {
   // The test makes the looks, so that the speed of the machine does not count.
   const program = `
     import { guardAgainstGarbage } from ${url('cli/process/garbage-guard.ts')};
-    import { RequestMemory } from ${url('rpc/memory/request-memory.ts')};
+    import { RequestMemory } from ${url('base/rpc/memory/request-memory.ts')};
     let look, most = 0;
     const timers = { after: (_, fn) => ((look = fn), { unref() {} }) };
     const memory = new RequestMemory(2 ** 30, timers);

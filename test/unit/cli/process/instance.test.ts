@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
+import { settingKeys } from '../../../../src/base/config/parse-settings.ts';
 import { instanceSettings } from '../../../../src/cli/process/instance.ts';
 import { portsOf } from '../../../../src/cli/process/port-steps.ts';
-import { settingKeys } from '../../../../src/config/parse-settings.ts';
 import { allSettings } from '../../../../src/server/all-settings.ts';
 import { example, readPage } from '../../../support/examples.ts';
 

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
+import { Errors } from '../../../../src/base/model/errors.ts';
+import { toErrorMessage } from '../../../../src/base/rpc/error-message.ts';
+import { silentLogger } from '../../../../src/base/telemetry/logger.ts';
 import { createAdmin } from '../../../../src/client/admin/admin.ts';
 import { AdminCalls } from '../../../../src/client/admin/admin-calls.ts';
 import { outcomesOf } from '../../../../src/client/admin/failed-items.ts';
 import type { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
 import { ClusterMetadata } from '../../../../src/client/cluster/cluster-metadata.ts';
 import { LeaderCalls } from '../../../../src/client/cluster/leader-calls.ts';
-import { Errors } from '../../../../src/model/errors.ts';
-import { toErrorMessage } from '../../../../src/rpc/error-message.ts';
-import { silentLogger } from '../../../../src/telemetry/logger.ts';
 import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 

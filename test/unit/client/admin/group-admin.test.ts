@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Errors } from '../../../../src/base/model/errors.ts';
+import { toErrorMessage } from '../../../../src/base/rpc/error-message.ts';
 import { outcomesOf } from '../../../../src/client/admin/failed-items.ts';
 import { GroupAdmin } from '../../../../src/client/admin/group-admin.ts';
 import { openClient } from '../../../../src/client/client.ts';
 import { CoordinatorCalls } from '../../../../src/client/cluster/coordinator-calls.ts';
-import { Errors } from '../../../../src/model/errors.ts';
-import { toErrorMessage } from '../../../../src/rpc/error-message.ts';
 import { startBroker } from '../../../../src/testing/main.ts';
 import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 import { clientWorld } from '../../../support/client-world.ts';

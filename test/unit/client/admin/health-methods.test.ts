@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { problem } from '../../../../src/model/problems.ts';
-import { adminMethods } from '../../../../src/rpc/api/services.ts';
+import { problem } from '../../../../src/base/model/problems.ts';
+import { adminMethods } from '../../../../src/base/rpc/api/services.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 import { hostOf } from '../../../support/server-cluster.ts';
 

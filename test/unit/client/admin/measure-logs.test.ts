@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { Errors } from '../../../../src/base/model/errors.ts';
 import { measureLogs } from '../../../../src/client/admin/measure-logs.ts';
 import { varveErrorOf } from '../../../../src/client/errors.ts';
-import { Errors } from '../../../../src/model/errors.ts';
 
 test('logs are asked for in pages, and a leader that fails is asked no further', async () => {
   const partitions = Array.from({ length: 2_400 }, (_, at) => ({

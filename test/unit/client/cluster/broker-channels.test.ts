@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
-import { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
-import { ApiError, Errors } from '../../../../src/model/errors.ts';
-import { adminMethods } from '../../../../src/rpc/api/services.ts';
-import { rpcStatusOf } from '../../../../src/rpc/error-message.ts';
+import { ApiError, Errors } from '../../../../src/base/model/errors.ts';
+import { adminMethods } from '../../../../src/base/rpc/api/services.ts';
+import { rpcStatusOf } from '../../../../src/base/rpc/error-message.ts';
 import {
   type Channel,
   type ConnectOptions,
   RpcCode,
   RpcError,
-} from '../../../../src/rpc/transport.ts';
+} from '../../../../src/base/rpc/transport.ts';
+import { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
 import { brokerWorld } from '../../../support/client-world.ts';
 
 /** A host that takes connections and says nothing. */

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
+import type { Channel, ConnectOptions } from '../../../../src/base/rpc/transport.ts';
 import type { ClientOptions } from '../../../../src/client/api/client.ts';
 import { openClient } from '../../../../src/client/client.ts';
 import { warningLogger } from '../../../../src/client/warnings.ts';
-import type { Channel, ConnectOptions } from '../../../../src/rpc/transport.ts';
 import { brokerWorld } from '../../../support/client-world.ts';
 import { passwordOf, securedWorld } from '../../../support/secured-world.ts';
 import { hostOf } from '../../../support/server-cluster.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
+import { keyMethods } from '../../../../src/base/rpc/api/key-service.ts';
+import { fetchMethod, produceMethod } from '../../../../src/base/rpc/api/log-service.ts';
+import { workMethod } from '../../../../src/base/rpc/api/queue-service.ts';
+import { groupMethods } from '../../../../src/base/rpc/api/services.ts';
 import { openClient } from '../../../../src/client/client.ts';
-import { keyMethods } from '../../../../src/rpc/api/key-service.ts';
-import { fetchMethod, produceMethod } from '../../../../src/rpc/api/log-service.ts';
-import { workMethod } from '../../../../src/rpc/api/queue-service.ts';
-import { groupMethods } from '../../../../src/rpc/api/services.ts';
 import { effort } from '../../../support/effort.ts';
 import { hostOf, ServerCluster } from '../../../support/server-cluster.ts';
 

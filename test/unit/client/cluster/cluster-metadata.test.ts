@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { ApiError, Errors } from '../../../../src/base/model/errors.ts';
 import { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
 import { ClusterMetadata } from '../../../../src/client/cluster/cluster-metadata.ts';
-import { ApiError, Errors } from '../../../../src/model/errors.ts';
 import { brokerWorld } from '../../../support/client-world.ts';
 import { hostOf } from '../../../support/server-cluster.ts';
 

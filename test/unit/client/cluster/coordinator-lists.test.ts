@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { ShardHost } from '../../../../src/coordinator/shard-host.ts';
+import { ShardHost } from '../../../../src/core/coordinator/shard-host.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 
 const lists = [

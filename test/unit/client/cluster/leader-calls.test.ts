@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
+import { adminMethods } from '../../../../src/base/rpc/api/services.ts';
+import type { OffsetAnswer } from '../../../../src/base/rpc/generated/varve/v1/admin.ts';
 import { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
 import { ClusterMetadata } from '../../../../src/client/cluster/cluster-metadata.ts';
 import { LeaderCalls } from '../../../../src/client/cluster/leader-calls.ts';
-import { adminMethods } from '../../../../src/rpc/api/services.ts';
-import type { OffsetAnswer } from '../../../../src/rpc/generated/varve/v1/admin.ts';
 import { brokerWorld } from '../../../support/client-world.ts';
 
 const three = [2, 0, 1].map((partition) => ({ topic: 'orders', partition }));

@@ -4,7 +4,7 @@ import {
   consumerSettings,
   startPosition,
 } from '../../../../src/client/consumer/consumer-options.ts';
-import { MAX_DECOMPRESSED_BYTES } from '../../../../src/records/record-times.ts';
+import { MAX_DECOMPRESSED_BYTES } from '../../../../src/core/records/record-times.ts';
 
 const settings = (options: ConsumerOptions) => consumerSettings(options, { requestTimeoutMs: 7 });
 

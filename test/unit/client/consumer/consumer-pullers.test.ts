@@ -7,8 +7,8 @@ import {
 import type { FetchedBatch } from '../../../../src/client/consumer/fetch-buffer.ts';
 import { PartitionReader } from '../../../../src/client/consumer/partition-reader.ts';
 import { RecordDecoder } from '../../../../src/client/consumer/record-decoder.ts';
-import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
-import { BatchView } from '../../../../src/records/batch-view.ts';
+import { BatchBuilder } from '../../../../src/core/records/batch-builder.ts';
+import { BatchView } from '../../../../src/core/records/batch-view.ts';
 
 /** Three batches of three records, numbered through. */
 function setUp(serialization: unknown = 'string') {

@@ -1,11 +1,11 @@
 import * as v from 'valibot';
 import { expect, test } from 'vitest';
+import { Errors } from '../../../../src/base/model/errors.ts';
+import { producerId } from '../../../../src/base/model/ids.ts';
 import type { Consumer } from '../../../../src/client/api/consumer.ts';
-import { Errors } from '../../../../src/model/errors.ts';
-import { producerId } from '../../../../src/model/ids.ts';
-import { BatchView } from '../../../../src/records/batch-view.ts';
-import { buildTransactionMarker } from '../../../../src/records/control-batch.ts';
-import { splitBatches } from '../../../../src/records/validate-batch.ts';
+import { BatchView } from '../../../../src/core/records/batch-view.ts';
+import { buildTransactionMarker } from '../../../../src/core/records/control-batch.ts';
+import { splitBatches } from '../../../../src/core/records/validate-batch.ts';
 import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
 import { type ClientWorld, clientWorld } from '../../../support/client-world.ts';
 import { refuseWith } from '../../../support/faulty-transport.ts';

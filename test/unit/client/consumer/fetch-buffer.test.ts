@@ -1,10 +1,10 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { offset } from '../../../../src/base/model/ids.ts';
 import { FetchBuffer } from '../../../../src/client/consumer/fetch-buffer.ts';
 import { PartitionReader } from '../../../../src/client/consumer/partition-reader.ts';
 import { RoundRobin } from '../../../../src/client/consumer/round-robin.ts';
-import { offset } from '../../../../src/model/ids.ts';
-import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
+import { BatchBuilder } from '../../../../src/core/records/batch-builder.ts';
 
 /** A batch of `count` records from `base` on. */
 function batch(base: number, count: number): Uint8Array {

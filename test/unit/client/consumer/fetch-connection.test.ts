@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
+import { fetchMethod } from '../../../../src/base/rpc/api/log-service.ts';
+import type { FetchRequest } from '../../../../src/base/rpc/generated/varve/v1/log.codec.ts';
+import type { Channel, RpcCode, StreamEvents } from '../../../../src/base/rpc/transport.ts';
 import { FetchConnection } from '../../../../src/client/consumer/fetch-connection.ts';
 import { PrefetchBudget } from '../../../../src/client/consumer/prefetch-budget.ts';
-import { fetchMethod } from '../../../../src/rpc/api/log-service.ts';
-import type { FetchRequest } from '../../../../src/rpc/generated/varve/v1/log.codec.ts';
-import type { Channel, RpcCode, StreamEvents } from '../../../../src/rpc/transport.ts';
 
 function setUp(totalBytes = 1000, readCommitted = false) {
   const sent: FetchRequest[] = [];

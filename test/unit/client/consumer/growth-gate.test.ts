@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { partitionForKey } from '../../../../src/client/producer/partitioner.ts';
-import { topicByName } from '../../../../src/metadata/image.ts';
+import { topicByName } from '../../../../src/core/metadata/image.ts';
 import { grownWorld, KEYS, STRINGS } from '../../../support/grown-topic.ts';
 
 const ofTopic = { topics: ['t'], ...STRINGS };

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import type { ConsumerRecord } from '../../../../src/client/api/records.ts';
 import { PartitionReader } from '../../../../src/client/consumer/partition-reader.ts';
 import { RecordDecoder } from '../../../../src/client/consumer/record-decoder.ts';
-import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
-import { BatchView } from '../../../../src/records/batch-view.ts';
+import { BatchBuilder } from '../../../../src/core/records/batch-builder.ts';
+import { BatchView } from '../../../../src/core/records/batch-view.ts';
 
 const utf8 = (text: string) => new TextEncoder().encode(text);
 

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { nodeEnv } from '../../../../src/base/env/node-env.ts';
+import { Errors } from '../../../../src/base/model/errors.ts';
+import { groupMethods } from '../../../../src/base/rpc/api/services.ts';
+import { rpcStatusOfError } from '../../../../src/base/rpc/error-message.ts';
+import { silentLogger } from '../../../../src/base/telemetry/logger.ts';
 import { GroupSession } from '../../../../src/client/group/group-session.ts';
-import { nodeEnv } from '../../../../src/env/node-env.ts';
-import { Errors } from '../../../../src/model/errors.ts';
-import { groupMethods } from '../../../../src/rpc/api/services.ts';
-import { rpcStatusOfError } from '../../../../src/rpc/error-message.ts';
-import { silentLogger } from '../../../../src/telemetry/logger.ts';
 
 /** A coordinator whose answers the test gives. */
 class Coordinator {

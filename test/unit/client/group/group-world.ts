@@ -1,4 +1,4 @@
-import { delay } from '../../../../src/env/abortable.ts';
+import { delay } from '../../../../src/base/env/abortable.ts';
 import { anotherClient, brokerWorld, type ClusterOptions } from '../../../support/client-world.ts';
 import { type LogLine, recordingLogger } from '../../../support/recording-logger.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ApiError, Errors } from '../../../../src/model/errors.ts';
+import { ApiError, Errors } from '../../../../src/base/model/errors.ts';
 import { hostOf } from '../../../support/server-cluster.ts';
 import { groupWorld, valuesOf } from './group-world.ts';
 

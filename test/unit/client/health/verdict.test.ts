@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { nodeCaller } from '../../../../src/base/model/caller.ts';
+import { problemKinds } from '../../../../src/base/model/problems.ts';
+import { RpcError } from '../../../../src/base/rpc/transport.ts';
 import { openClient } from '../../../../src/client/client.ts';
-import { nodeCaller } from '../../../../src/model/caller.ts';
-import { problemKinds } from '../../../../src/model/problems.ts';
-import { RpcError } from '../../../../src/rpc/transport.ts';
 import { rotFile } from '../../../simulation/env/bit-rot.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 import { DATA_DIR, hostOf, ServerCluster } from '../../../support/server-cluster.ts';

@@ -1,9 +1,9 @@
 import { expect, test, vi } from 'vitest';
-import { AppendLink } from '../../../../src/broker/keys/append-link.ts';
+import { keyMethods } from '../../../../src/base/rpc/api/key-service.ts';
+import { openStream } from '../../../../src/base/rpc/method.ts';
 import { channelsOf } from '../../../../src/client/client.ts';
-import { KeyTables } from '../../../../src/log/derived/keys/key-tables.ts';
-import { keyMethods } from '../../../../src/rpc/api/key-service.ts';
-import { openStream } from '../../../../src/rpc/method.ts';
+import { KeyTables } from '../../../../src/core/log/derived/keys/key-tables.ts';
+import { AppendLink } from '../../../../src/features/event-stores/broker/append-link.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 import { numbers } from '../../../support/numbered-values.ts';
 

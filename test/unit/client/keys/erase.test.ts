@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Errors } from '../../../../src/model/errors.ts';
+import { Errors } from '../../../../src/base/model/errors.ts';
 import { anotherClient, clientWorld } from '../../../support/client-world.ts';
 import { hostOf } from '../../../support/server-cluster.ts';
 import { keysWorld } from './keys-world.ts';

@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events';
 import { expect, test } from 'vitest';
+import { Errors } from '../../../../src/base/model/errors.ts';
 import { headerText } from '../../../../src/client/consumer/record-headers.ts';
-import { Errors } from '../../../../src/model/errors.ts';
 import { anotherClient, clientWorld } from '../../../support/client-world.ts';
 import { hostOf } from '../../../support/server-cluster.ts';
 import { keysWorld, threeNodes } from './keys-world.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { readMessages } from '../../../../src/console/records/messages.ts';
+import { readMessages } from '../../../../src/tools/console/records/messages.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 import { hostOf } from '../../../support/server-cluster.ts';
 import { keysWorld } from './keys-world.ts';

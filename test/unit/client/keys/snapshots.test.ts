@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { z } from 'zod';
-import { snapshotHead } from '../../../../src/model/snapshot-table.ts';
+import { snapshotHead } from '../../../../src/base/model/snapshot-table.ts';
 import { anotherClient } from '../../../support/client-world.ts';
 import { keysWorld } from './keys-world.ts';
 

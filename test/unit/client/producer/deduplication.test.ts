@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { outcomesOf } from '../../../../src/client/admin/failed-items.ts';
-import { KeyIndex } from '../../../../src/log/derived/keys/key-index.ts';
+import { KeyIndex } from '../../../../src/core/log/derived/keys/key-index.ts';
 import { anotherClient, brokerWorld } from '../../../support/client-world.ts';
 
 const WINDOW = 'deduplication.window.ms';

@@ -1,10 +1,10 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test, vi } from 'vitest';
+import { Errors } from '../../../../src/base/model/errors.ts';
 import { partitionForKey } from '../../../../src/client/main.ts';
 import { ProducerBatch } from '../../../../src/client/producer/producer-batch.ts';
 import { ProducerHosts } from '../../../../src/client/producer/producer-hosts.ts';
-import { Errors } from '../../../../src/model/errors.ts';
 import { anotherClient, clientWorld } from '../../../support/client-world.ts';
 import { numbers } from '../../../support/numbered-values.ts';
 import { recordingLogger } from '../../../support/recording-logger.ts';

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
+import { producerId } from '../../../../src/base/model/ids.ts';
 import { VarveError } from '../../../../src/client/errors.ts';
 import { BatchMemory } from '../../../../src/client/producer/batch-memory.ts';
 import { PartitionQueue, type Refusal } from '../../../../src/client/producer/partition-queue.ts';
 import { ProducerBatch } from '../../../../src/client/producer/producer-batch.ts';
-import { producerId } from '../../../../src/model/ids.ts';
 
 const settings = { isIdempotent: true, lingerMs: 5, deliveryTimeoutMs: 1000, maxInFlight: 5 };
 const calm = { isFlushing: false, leaderIsIdle: false, leaderIsBusy: false };

@@ -1,4 +1,15 @@
 import { expect, test } from 'vitest';
+import { produceMethod } from '../../../../src/base/rpc/api/log-service.ts';
+import type {
+  ProducedPartition,
+  ProduceRequest,
+} from '../../../../src/base/rpc/generated/varve/v1/log.codec.ts';
+import {
+  type Channel,
+  RpcCode,
+  type RpcStatus,
+  type StreamEvents,
+} from '../../../../src/base/rpc/transport.ts';
 import { BrokerStreams } from '../../../../src/client/cluster/broker-streams.ts';
 import { FenceWatch } from '../../../../src/client/cluster/fence-watch.ts';
 import { BatchMemory } from '../../../../src/client/producer/batch-memory.ts';
@@ -8,17 +19,6 @@ import {
   type ProduceEntry,
 } from '../../../../src/client/producer/produce-connection.ts';
 import { ProducerBatch } from '../../../../src/client/producer/producer-batch.ts';
-import { produceMethod } from '../../../../src/rpc/api/log-service.ts';
-import type {
-  ProducedPartition,
-  ProduceRequest,
-} from '../../../../src/rpc/generated/varve/v1/log.codec.ts';
-import {
-  type Channel,
-  RpcCode,
-  type RpcStatus,
-  type StreamEvents,
-} from '../../../../src/rpc/transport.ts';
 import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 
 const queueSettings = { isIdempotent: false, lingerMs: 0, deliveryTimeoutMs: 1000, maxInFlight: 5 };

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { Errors } from '../../../../src/base/model/errors.ts';
+import { toErrorMessage } from '../../../../src/base/rpc/error-message.ts';
 import { mayHaveStored, reactionTo } from '../../../../src/client/producer/produce-reactions.ts';
-import { Errors } from '../../../../src/model/errors.ts';
-import { toErrorMessage } from '../../../../src/rpc/error-message.ts';
 
 test.each([
   ['NOT_LEADER_OR_FOLLOWER', 'refresh'],

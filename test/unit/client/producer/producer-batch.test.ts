@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { Compression } from '../../../../src/base/codec/compression.ts';
+import { producerId } from '../../../../src/base/model/ids.ts';
 import { VarveError } from '../../../../src/client/errors.ts';
 import { BatchMemory } from '../../../../src/client/producer/batch-memory.ts';
 import {
@@ -6,10 +8,8 @@ import {
   ProducerBatch,
   sequenceAfter,
 } from '../../../../src/client/producer/producer-batch.ts';
-import { Compression } from '../../../../src/codec/compression.ts';
-import { producerId } from '../../../../src/model/ids.ts';
-import { BatchView } from '../../../../src/records/batch-view.ts';
-import { RecordCursor } from '../../../../src/records/record-cursor.ts';
+import { BatchView } from '../../../../src/core/records/batch-view.ts';
+import { RecordCursor } from '../../../../src/core/records/record-cursor.ts';
 
 const place = { topic: 'orders', partition: 3, createdMs: 0, serial: 1 };
 

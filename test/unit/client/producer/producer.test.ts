@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { partitionForKey } from '../../../../src/base/codec/murmur2.ts';
+import { Errors } from '../../../../src/base/model/errors.ts';
 import { VarveError } from '../../../../src/client/errors.ts';
-import { partitionForKey } from '../../../../src/codec/murmur2.ts';
-import { Errors } from '../../../../src/model/errors.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 import { batchesOf, numbers } from '../../../support/numbered-values.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { Errors } from '../../../../src/base/model/errors.ts';
 import type { ProducerOptions } from '../../../../src/client/api/producer.ts';
-import { Errors } from '../../../../src/model/errors.ts';
 import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
 import {
   anotherClient,

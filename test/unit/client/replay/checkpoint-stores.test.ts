@@ -2,13 +2,13 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join, win32 } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { memoryEnv } from '../../../../src/base/env/memory-env.ts';
+import { windowsFiles } from '../../../../src/base/env/windows-files.ts';
 import {
   fileCheckpoints,
   fileStore,
   levelCheckpoints,
 } from '../../../../src/client/replay/checkpoint-stores.ts';
-import { memoryEnv } from '../../../../src/env/memory-env.ts';
-import { windowsFiles } from '../../../../src/env/windows-files.ts';
 import { WindowsDisk } from '../../../support/windows-disk.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'varve-checkpoints-'));

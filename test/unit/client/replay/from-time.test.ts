@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { gatewayWorld } from '../../gateway/gateway-world.ts';
+import { gatewayWorld } from '../../api/gateway/gateway-world.ts';
 
 const HOUR_MS = 3_600_000;
 

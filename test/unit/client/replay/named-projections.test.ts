@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { delay } from '../../../../src/env/abortable.ts';
-import { ApiError, Errors } from '../../../../src/model/errors.ts';
+import { delay } from '../../../../src/base/env/abortable.ts';
+import { ApiError, Errors } from '../../../../src/base/model/errors.ts';
 import { anotherClient } from '../../../support/client-world.ts';
 import { FaultyTransport } from '../../../support/faulty-transport.ts';
 import { MemoryDatabase } from '../../../support/memory-database.ts';

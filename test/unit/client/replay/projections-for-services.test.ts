@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { delay } from '../../../../src/env/abortable.ts';
-import { Errors } from '../../../../src/model/errors.ts';
-import { RpcCode, RpcError } from '../../../../src/rpc/transport.ts';
+import { delay } from '../../../../src/base/env/abortable.ts';
+import { Errors } from '../../../../src/base/model/errors.ts';
+import { RpcCode, RpcError } from '../../../../src/base/rpc/transport.ts';
 import { refuseWith } from '../../../support/faulty-transport.ts';
 import { MemoryDatabase } from '../../../support/memory-database.ts';
 import { keysWorld } from '../keys/keys-world.ts';

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import { FetchQueue } from '../../../../src/gateway/fetch-queue.ts';
-import { gatewayWorld, valuesOf } from '../../gateway/gateway-world.ts';
+import { FetchQueue } from '../../../../src/api/gateway/fetch-queue.ts';
+import { gatewayWorld, valuesOf } from '../../api/gateway/gateway-world.ts';
 
 async function rangeWorld(partitionCount = 1) {
   const world = await gatewayWorld(partitionCount, { nodes: 1 });

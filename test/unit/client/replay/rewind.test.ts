@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
+import { delay } from '../../../../src/base/env/abortable.ts';
 import { planRewind } from '../../../../src/client/replay/rewind-plan.ts';
-import { delay } from '../../../../src/env/abortable.ts';
 import { anotherClient } from '../../../support/client-world.ts';
 import { MemoryDatabase } from '../../../support/memory-database.ts';
 import { keysWorld } from '../keys/keys-world.ts';

@@ -1,7 +1,7 @@
 import { DatabaseSync } from 'node:sqlite';
 import { expect, test } from 'vitest';
+import { delay } from '../../../../src/base/env/abortable.ts';
 import { isTransientDatabaseError } from '../../../../src/client/replay/transient-errors.ts';
-import { delay } from '../../../../src/env/abortable.ts';
 import { copyWorld } from '../../../support/copy-world.ts';
 import { MemoryDatabase } from '../../../support/memory-database.ts';
 import { TemporaryFolder } from '../../../support/processes.ts';

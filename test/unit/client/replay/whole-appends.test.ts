@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { delay } from '../../../../src/env/abortable.ts';
+import { delay } from '../../../../src/base/env/abortable.ts';
 import { MemoryDatabase } from '../../../support/memory-database.ts';
 import { keysWorld } from '../keys/keys-world.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
+import { PrometheusMetrics } from '../../../../src/base/telemetry/prometheus-metrics.ts';
 import { headerText } from '../../../../src/client/consumer/record-headers.ts';
-import { PrometheusMetrics } from '../../../../src/telemetry/prometheus-metrics.ts';
 import { fail, hang, IDLE, queueWorld, upTo } from '../../../support/queue-world.ts';
 
 async function open(spec = {}, options = {}) {

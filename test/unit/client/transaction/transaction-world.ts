@@ -1,8 +1,8 @@
+import { delay } from '../../../../src/base/env/abortable.ts';
+import { Errors, type ProtocolError } from '../../../../src/base/model/errors.ts';
+import { rpcStatusOfError } from '../../../../src/base/rpc/error-message.ts';
+import { RpcError } from '../../../../src/base/rpc/transport.ts';
 import { UNTIL_READABLE_END } from '../../../../src/client/consumer/consumer-options.ts';
-import { delay } from '../../../../src/env/abortable.ts';
-import { Errors, type ProtocolError } from '../../../../src/model/errors.ts';
-import { rpcStatusOfError } from '../../../../src/rpc/error-message.ts';
-import { RpcError } from '../../../../src/rpc/transport.ts';
 import { anotherClient, brokerWorld, type ClusterOptions } from '../../../support/client-world.ts';
 import { type LogLine, recordingLogger } from '../../../support/recording-logger.ts';
 

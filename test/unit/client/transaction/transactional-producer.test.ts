@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { Errors } from '../../../../src/model/errors.ts';
-import { BatchView } from '../../../../src/records/batch-view.ts';
-import { produceMethod } from '../../../../src/rpc/api/log-service.ts';
-import { transactionMethods } from '../../../../src/rpc/api/services.ts';
-import { openStream } from '../../../../src/rpc/method.ts';
-import { RpcCode, RpcError } from '../../../../src/rpc/transport.ts';
+import { Errors } from '../../../../src/base/model/errors.ts';
+import { produceMethod } from '../../../../src/base/rpc/api/log-service.ts';
+import { transactionMethods } from '../../../../src/base/rpc/api/services.ts';
+import { openStream } from '../../../../src/base/rpc/method.ts';
+import { RpcCode, RpcError } from '../../../../src/base/rpc/transport.ts';
+import { BatchView } from '../../../../src/core/records/batch-view.ts';
 import { hostOf } from '../../../support/server-cluster.ts';
 import { numbers } from '../group/group-world.ts';
 import { transactionWorld } from './transaction-world.ts';

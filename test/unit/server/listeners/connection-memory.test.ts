@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { StateBudget } from '../../../../src/model/state-budget.ts';
-import { MessageIntake } from '../../../../src/rpc/grpc/message-intake.ts';
+import { StateBudget } from '../../../../src/base/model/state-budget.ts';
+import { MessageIntake } from '../../../../src/base/rpc/grpc/message-intake.ts';
 import {
   chargeConnections,
   streamAccountsOf,

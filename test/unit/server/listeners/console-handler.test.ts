@@ -1,15 +1,15 @@
 import type { IncomingMessage } from 'node:http';
 import { expect, test } from 'vitest';
-import { parseSettings } from '../../../../src/config/parse-settings.ts';
-import { consoleSettings } from '../../../../src/console/console-config.ts';
-import { Refusal } from '../../../../src/console/refusal.ts';
-import { memoryEnv } from '../../../../src/env/memory-env.ts';
-import { emptyImage } from '../../../../src/metadata/image.ts';
+import { parseSettings } from '../../../../src/base/config/parse-settings.ts';
+import { memoryEnv } from '../../../../src/base/env/memory-env.ts';
+import { silentLogger as logger } from '../../../../src/base/telemetry/logger.ts';
+import { emptyImage } from '../../../../src/core/metadata/image.ts';
 import type { ServingNode } from '../../../../src/server/listeners/console-client.ts';
 import { ConsoleHandler } from '../../../../src/server/listeners/console-handler.ts';
 import { startServer } from '../../../../src/server/main.ts';
 import { serverSettings } from '../../../../src/server/server-config.ts';
-import { silentLogger as logger } from '../../../../src/telemetry/logger.ts';
+import { consoleSettings } from '../../../../src/tools/console/console-config.ts';
+import { Refusal } from '../../../../src/tools/console/refusal.ts';
 import { TemporaryFolder } from '../../../support/processes.ts';
 
 type Settings = Readonly<Record<string, string>>;

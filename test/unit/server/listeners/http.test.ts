@@ -1,14 +1,14 @@
 import { Agent, request } from 'node:http';
 import { afterEach, expect, test } from 'vitest';
+import { silentLogger } from '../../../../src/base/telemetry/logger.ts';
+import type { Metrics } from '../../../../src/base/telemetry/metrics.ts';
+import { noMetrics } from '../../../../src/base/telemetry/no-metrics.ts';
+import { PrometheusMetrics } from '../../../../src/base/telemetry/prometheus-metrics.ts';
 import {
   type HttpEndpoint,
   type Readiness,
   serveHttp,
 } from '../../../../src/server/listeners/http.ts';
-import { silentLogger } from '../../../../src/telemetry/logger.ts';
-import type { Metrics } from '../../../../src/telemetry/metrics.ts';
-import { noMetrics } from '../../../../src/telemetry/no-metrics.ts';
-import { PrometheusMetrics } from '../../../../src/telemetry/prometheus-metrics.ts';
 
 let endpoint: HttpEndpoint | undefined;
 afterEach(() => endpoint?.close());

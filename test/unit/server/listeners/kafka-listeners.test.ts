@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseSettings } from '../../../../src/config/parse-settings.ts';
+import { parseSettings } from '../../../../src/base/config/parse-settings.ts';
 import { planKafkaListeners } from '../../../../src/server/listeners/kafka-listeners.ts';
 import { checkKafkaListener } from '../../../../src/server/listeners/listener-policy.ts';
 import { serverSettings } from '../../../../src/server/server-config.ts';

@@ -2,16 +2,16 @@ import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { expect, test } from 'vitest';
-import { parseSettings } from '../../../../src/config/parse-settings.ts';
-import { memoryEnv } from '../../../../src/env/memory-env.ts';
-import type { Env } from '../../../../src/env/ports.ts';
-import { kafkaSettings } from '../../../../src/kafka/kafka-config.ts';
+import { kafkaSettings } from '../../../../src/api/kafka/kafka-config.ts';
+import { parseSettings } from '../../../../src/base/config/parse-settings.ts';
+import { memoryEnv } from '../../../../src/base/env/memory-env.ts';
+import type { Env } from '../../../../src/base/env/ports.ts';
 import type { KafkaListenerPlan } from '../../../../src/server/listeners/kafka-listeners.ts';
 import { KafkaServer } from '../../../../src/server/listeners/kafka-server.ts';
 import { HeldTimers } from '../../../support/held-timers.ts';
 import { apiNamed, requestFrame, responseOf } from '../../../support/kafka-requests.ts';
 import { RawKafkaClient } from '../../../support/raw-kafka.ts';
-import { BrokerWorld } from '../../broker/broker-world.ts';
+import { BrokerWorld } from '../../core/broker/broker-world.ts';
 
 const pem = (name: string): Uint8Array =>
   readFileSync(new URL(`../../../fixtures/tls/${name}`, import.meta.url));

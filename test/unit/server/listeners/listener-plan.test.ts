@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { parseSettings } from '../../../../src/config/parse-settings.ts';
-import { memoryEnv } from '../../../../src/env/memory-env.ts';
-import { replaceFile } from '../../../../src/env/replace-file.ts';
+import { parseSettings } from '../../../../src/base/config/parse-settings.ts';
+import { memoryEnv } from '../../../../src/base/env/memory-env.ts';
+import { replaceFile } from '../../../../src/base/env/replace-file.ts';
 import { planListeners } from '../../../../src/server/listeners/listener-plan.ts';
 import { serverSettings } from '../../../../src/server/server-config.ts';
 import { root } from '../../../support/examples.ts';

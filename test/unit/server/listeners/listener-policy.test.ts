@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isLoopback } from '../../../../src/model/hosts.ts';
+import { isLoopback } from '../../../../src/base/model/hosts.ts';
 import {
   checkAdvertised,
   checkListener,

@@ -1,13 +1,13 @@
 import '../../../../src/client/client.ts';
 import { expect, test } from 'vitest';
-import { fetchMethod } from '../../../../src/rpc/api/log-service.ts';
-import { adminMethods } from '../../../../src/rpc/api/services.ts';
-import { call, HandlerTable } from '../../../../src/rpc/method.ts';
-import { NodeChannels } from '../../../../src/rpc/node-channels.ts';
+import { fetchMethod } from '../../../../src/base/rpc/api/log-service.ts';
+import { adminMethods } from '../../../../src/base/rpc/api/services.ts';
+import { call, HandlerTable } from '../../../../src/base/rpc/method.ts';
+import { NodeChannels } from '../../../../src/base/rpc/node-channels.ts';
+import { silentLogger as logger } from '../../../../src/base/telemetry/logger.ts';
 import { NodeRoutes, routeTo } from '../../../../src/server/peers/node-routes.ts';
-import { silentLogger as logger } from '../../../../src/telemetry/logger.ts';
 import { hostOf, ServerCluster } from '../../../support/server-cluster.ts';
-import { Recorder } from '../../rpc/transport-world.ts';
+import { Recorder } from '../../base/rpc/transport-world.ts';
 
 test('reaches another broker through its peer port, which ordinary clients cannot use', async () => {
   const cluster = await ServerCluster.started(1, [1, 2]);

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import { emptyImage } from '../../../../src/metadata/image.ts';
-import { HandlerTable } from '../../../../src/rpc/method.ts';
+import { HandlerTable } from '../../../../src/base/rpc/method.ts';
+import { emptyImage } from '../../../../src/core/metadata/image.ts';
 import { checkGrpcListener } from '../../../../src/server/listeners/listener-policy.ts';
 import { PeerGate, type PeerGateOptions } from '../../../../src/server/peers/peer-gate.ts';
 import { type Issued, issue } from '../../../support/certificates.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import type { LogFields, Logger } from '../../../../src/base/telemetry/logger.ts';
+import { PrometheusMetrics } from '../../../../src/base/telemetry/prometheus-metrics.ts';
 import { PeerRefusals } from '../../../../src/server/peers/peer-refusals.ts';
-import type { LogFields, Logger } from '../../../../src/telemetry/logger.ts';
-import { PrometheusMetrics } from '../../../../src/telemetry/prometheus-metrics.ts';
 
 test('every refusal is counted, and one line in ten seconds is logged for each limit', async () => {
   let nowMs = 0;

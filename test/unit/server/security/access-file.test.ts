@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { memoryEnv } from '../../../../src/env/memory-env.ts';
+import { memoryEnv } from '../../../../src/base/env/memory-env.ts';
 import { readAccessFile } from '../../../../src/server/security/access-file.ts';
 import { AuditFile } from '../../../../src/server/security/audit-file.ts';
 

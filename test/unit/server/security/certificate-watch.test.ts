@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { connect, type PeerCertificate } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { nodeEnv } from '../../../../src/env/node-env.ts';
-import { parseAddress } from '../../../../src/rpc/address.ts';
+import { nodeEnv } from '../../../../src/base/env/node-env.ts';
+import { parseAddress } from '../../../../src/base/rpc/address.ts';
+import { silentLogger } from '../../../../src/base/telemetry/logger.ts';
+import { PrometheusMetrics } from '../../../../src/base/telemetry/prometheus-metrics.ts';
 import { startServer } from '../../../../src/server/main.ts';
 import { CertificateWatch } from '../../../../src/server/security/certificate-watch.ts';
 import { readTlsFiles } from '../../../../src/server/security/tls-files.ts';
-import { silentLogger } from '../../../../src/telemetry/logger.ts';
-import { PrometheusMetrics } from '../../../../src/telemetry/prometheus-metrics.ts';
 import { issue } from '../../../support/certificates.ts';
 import { type LogLine, recordingLogger } from '../../../support/recording-logger.ts';
 

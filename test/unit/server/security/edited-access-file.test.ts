@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { replaceFile } from '../../../../src/env/replace-file.ts';
-import { allAcls } from '../../../../src/metadata/access.ts';
-import { nodeCaller } from '../../../../src/model/caller.ts';
-import { aclsOf } from '../../../../src/model/grants.ts';
-import { nodeId } from '../../../../src/model/ids.ts';
+import { replaceFile } from '../../../../src/base/env/replace-file.ts';
+import { nodeCaller } from '../../../../src/base/model/caller.ts';
+import { aclsOf } from '../../../../src/base/model/grants.ts';
+import { nodeId } from '../../../../src/base/model/ids.ts';
+import { allAcls } from '../../../../src/core/metadata/access.ts';
 import { checkFirstAccess, identityOf } from '../../../../src/server/security/access-file.ts';
 import { atLevel } from '../../../support/older-level.ts';
 import { ServerCluster } from '../../../support/server-cluster.ts';

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { memoryEnv } from '../../../../src/env/memory-env.ts';
-import { replayAccess } from '../../../../src/metadata/access.ts';
-import { emptyImage } from '../../../../src/metadata/image.ts';
-import { aclsOf } from '../../../../src/model/grants.ts';
+import { memoryEnv } from '../../../../src/base/env/memory-env.ts';
+import { aclsOf } from '../../../../src/base/model/grants.ts';
+import { noMetrics } from '../../../../src/base/telemetry/no-metrics.ts';
+import { replayAccess } from '../../../../src/core/metadata/access.ts';
+import { emptyImage } from '../../../../src/core/metadata/image.ts';
 import { NodeAccess } from '../../../../src/server/security/node-access.ts';
-import { noMetrics } from '../../../../src/telemetry/no-metrics.ts';
 import { recordingLogger } from '../../../support/recording-logger.ts';
 import { tokenIssuer } from '../../../support/token-issuer.ts';
 

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { nodeEnv } from '../../../../src/env/node-env.ts';
+import { nodeEnv } from '../../../../src/base/env/node-env.ts';
+import { silentLogger } from '../../../../src/base/telemetry/logger.ts';
 import { readTlsFiles } from '../../../../src/server/security/tls-files.ts';
-import { silentLogger } from '../../../../src/telemetry/logger.ts';
 import { type LogLine, recordingLogger } from '../../../support/recording-logger.ts';
 
 const folder = fileURLToPath(new URL('../../../fixtures/tls/', import.meta.url));

@@ -1,13 +1,13 @@
 import { cp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { Compression } from '../../../../src/codec/compression.ts';
-import { nodeEnv } from '../../../../src/env/node-env.ts';
-import { nodeId, producerId } from '../../../../src/model/ids.ts';
-import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
-import { buildTransactionMarker } from '../../../../src/records/control-batch.ts';
+import { Compression } from '../../../../src/base/codec/compression.ts';
+import { nodeEnv } from '../../../../src/base/env/node-env.ts';
+import { nodeId, producerId } from '../../../../src/base/model/ids.ts';
+import { silentLogger } from '../../../../src/base/telemetry/logger.ts';
+import { BatchBuilder } from '../../../../src/core/records/batch-builder.ts';
+import { buildTransactionMarker } from '../../../../src/core/records/control-batch.ts';
 import { adoptLogs } from '../../../../src/server/storage/adopt-logs.ts';
 import { checkCopiedFolder } from '../../../../src/server/storage/copied-folder.ts';
-import { silentLogger } from '../../../../src/telemetry/logger.ts';
 import { startBroker, type TestBroker } from '../../../../src/testing/main.ts';
 import { TemporaryFolder } from '../../../support/processes.ts';
 

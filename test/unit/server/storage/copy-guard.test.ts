@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { adminMethods } from '../../../../src/rpc/api/services.ts';
+import { adminMethods } from '../../../../src/base/rpc/api/services.ts';
 import { hostOf, ServerCluster } from '../../../support/server-cluster.ts';
 
 const IDS = [1, 2, 3];

@@ -2,12 +2,12 @@ import { chmod, mkdir, mkdtemp, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { MetadataReplica } from '../../../../src/controller/metadata-replica.ts';
-import { nodeEnv } from '../../../../src/env/node-env.ts';
-import { nodeId } from '../../../../src/model/ids.ts';
-import { beginStorage } from '../../../../src/quorum/storage/begin-storage.ts';
+import { nodeEnv } from '../../../../src/base/env/node-env.ts';
+import { nodeId } from '../../../../src/base/model/ids.ts';
+import { silentLogger } from '../../../../src/base/telemetry/logger.ts';
+import { MetadataReplica } from '../../../../src/core/controller/metadata-replica.ts';
+import { beginStorage } from '../../../../src/core/quorum/storage/begin-storage.ts';
 import { DataDirectory } from '../../../../src/server/storage/data-directory.ts';
-import { silentLogger } from '../../../../src/telemetry/logger.ts';
 import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 import { type LogLine, recordingLogger } from '../../../support/recording-logger.ts';
 

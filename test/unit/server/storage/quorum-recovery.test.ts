@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { newPartitions } from '../../../../src/controller/change-plan.ts';
-import { replayEncoded } from '../../../../src/controller/metadata-replica.ts';
-import { emptyImage, topicByName } from '../../../../src/metadata/image.ts';
-import { MetadataQuorum } from '../../../../src/quorum/metadata-quorum.ts';
-import { adminMethods } from '../../../../src/rpc/api/services.ts';
+import { adminMethods } from '../../../../src/base/rpc/api/services.ts';
+import { silentLogger } from '../../../../src/base/telemetry/logger.ts';
+import { newPartitions } from '../../../../src/core/controller/change-plan.ts';
+import { replayEncoded } from '../../../../src/core/controller/metadata-replica.ts';
+import { emptyImage, topicByName } from '../../../../src/core/metadata/image.ts';
+import { MetadataQuorum } from '../../../../src/core/quorum/metadata-quorum.ts';
 import { SurvivingNode } from '../../../../src/server/storage/quorum-recovery.ts';
-import { silentLogger } from '../../../../src/telemetry/logger.ts';
 import { written } from '../../../simulation/scenarios/one-partition.ts';
 import { DATA_DIR, ServerCluster } from '../../../support/server-cluster.ts';
 

@@ -1,9 +1,9 @@
 import protobuf from 'protobufjs';
 import { expect, test } from 'vitest';
-import { CorruptError } from '../../../../src/codec/reader.ts';
-import { emptyImage } from '../../../../src/metadata/image.ts';
-import { ApiError } from '../../../../src/model/errors.ts';
-import { HandlerTable } from '../../../../src/rpc/method.ts';
+import { CorruptError } from '../../../../src/base/codec/reader.ts';
+import { ApiError } from '../../../../src/base/model/errors.ts';
+import { HandlerTable } from '../../../../src/base/rpc/method.ts';
+import { emptyImage } from '../../../../src/core/metadata/image.ts';
 import {
   controllerMethods,
   serveController,

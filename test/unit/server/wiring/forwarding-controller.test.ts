@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { nodeCaller } from '../../../../src/model/caller.ts';
-import { HandlerTable } from '../../../../src/rpc/method.ts';
+import { nodeCaller } from '../../../../src/base/model/caller.ts';
+import { HandlerTable } from '../../../../src/base/rpc/method.ts';
 import {
   controllerMethods,
   serveController,
@@ -8,7 +8,7 @@ import {
 import { operations } from '../../../../src/server/wiring/operations.ts';
 import { failure } from '../../../support/api-failure.ts';
 import { type ControllerNode, withBroker } from '../../../support/controller-cluster.ts';
-import { newTopic, told } from '../../controller/started-controller.ts';
+import { newTopic, told } from '../../core/controller/started-controller.ts';
 
 const topicsOf = ({ controller }: ControllerNode): string[] =>
   [...controller.image.topics.values()].map(({ name }) => name).toSorted();

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { NEWEST_LEVEL } from '../../../../../src/model/features.ts';
+import { NEWEST_LEVEL } from '../../../../../src/base/model/features.ts';
 import { varveAtBroker } from '../../at-broker.ts';
 
 const { run } = await varveAtBroker();

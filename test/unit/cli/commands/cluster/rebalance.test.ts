@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
+import { delay } from '../../../../../src/base/env/abortable.ts';
+import { ApiError, Errors } from '../../../../../src/base/model/errors.ts';
+import { adminMethods } from '../../../../../src/base/rpc/api/services.ts';
 import { openClient } from '../../../../../src/client/client.ts';
-import { delay } from '../../../../../src/env/abortable.ts';
-import { ApiError, Errors } from '../../../../../src/model/errors.ts';
-import { adminMethods } from '../../../../../src/rpc/api/services.ts';
 import { clientWorld } from '../../../../support/client-world.ts';
 import { varve } from '../../run-varve.ts';
 

@@ -1,10 +1,10 @@
 import { Writable } from 'node:stream';
 import { expect, test } from 'vitest';
+import { partitionForKey } from '../../../../../src/base/codec/murmur2.ts';
+import { nodeEnv } from '../../../../../src/base/env/node-env.ts';
+import { recordMethods } from '../../../../../src/base/rpc/api/record-service.ts';
 import { channelsOf } from '../../../../../src/client/client.ts';
-import { partitionForKey } from '../../../../../src/codec/murmur2.ts';
-import { nodeEnv } from '../../../../../src/env/node-env.ts';
-import { Batches } from '../../../../../src/operations/stores/copied-batch.ts';
-import { recordMethods } from '../../../../../src/rpc/api/record-service.ts';
+import { Batches } from '../../../../../src/tools/operations/stores/copied-batch.ts';
 import { varveAtBroker } from '../../at-broker.ts';
 import { Captured } from '../../run-varve.ts';
 

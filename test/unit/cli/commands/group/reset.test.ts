@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from 'vitest';
-import { memoryEnv } from '../../../../../src/env/memory-env.ts';
+import { memoryEnv } from '../../../../../src/base/env/memory-env.ts';
 import { varveAtBroker } from '../../at-broker.ts';
 
 const { broker, run } = await varveAtBroker();

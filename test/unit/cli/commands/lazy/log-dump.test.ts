@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { memoryEnv } from '../../../../../src/env/memory-env.ts';
+import { memoryEnv } from '../../../../../src/base/env/memory-env.ts';
 import { flipByte, SEGMENT, writePartition } from '../../partition-log.ts';
 import { BrokenPipe, varve } from '../../run-varve.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { memoryEnv } from '../../../../../src/base/env/memory-env.ts';
 import { Interrupted } from '../../../../../src/cli/exit-code.ts';
-import { memoryEnv } from '../../../../../src/env/memory-env.ts';
 import { flipByte, SEGMENT, writePartition } from '../../partition-log.ts';
 import { Captured, varve } from '../../run-varve.ts';
 

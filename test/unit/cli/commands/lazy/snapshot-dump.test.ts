@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { memoryEnv } from '../../../../../src/env/memory-env.ts';
-import { newTopic, started } from '../../../controller/started-controller.ts';
+import { memoryEnv } from '../../../../../src/base/env/memory-env.ts';
+import { newTopic, started } from '../../../core/controller/started-controller.ts';
 import { varve } from '../../run-varve.ts';
 
 /** A data directory with a snapshot, and entries behind it. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Errors } from '../../../../../src/model/errors.ts';
+import { Errors } from '../../../../../src/base/model/errors.ts';
 import { refuseWith } from '../../../../support/faulty-transport.ts';
 import { groupWorld, numbers, T0, valuesOf } from '../group-world.ts';
 

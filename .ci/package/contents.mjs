@@ -1,13 +1,13 @@
 // What is in the package, and the ways to get it.
 import assert from 'node:assert';
-import { globSync, readdirSync } from 'node:fs';
+import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { app, check, project, root, run, work } from './workshop.mjs';
 
 export default async function contents() {
   await check('the package has the types of the API, and not those of the broker', () => {
-    const folders = readdirSync(join(app(), 'node_modules/varve/dist/types'));
-    assert(folders.includes('client') && !folders.includes('broker'), folders.join(' '));
+    const folders = globSync('{*,core/*}', { cwd: join(app(), 'node_modules/varve/dist/types') });
+    assert(folders.includes('client') && !folders.includes('core/broker'), folders.join(' '));
   });
 
   await check('the package has no pages for contributors, whose links would be dead there', () => {

@@ -5,7 +5,7 @@ import { silentLogger } from '../../src/base/telemetry/logger.ts';
 import { Controller } from '../../src/core/controller/controller.ts';
 import { topicByName } from '../../src/core/metadata/image.ts';
 import { MetadataQuorum, NO_PEERS } from '../../src/core/quorum/metadata-quorum.ts';
-import { controllerFeatures } from '../../src/server/wiring/controller-features.ts';
+import { controllerFeatures } from '../../src/features/controller-features.ts';
 import { simulatedEnv } from '../simulation/env/simulated-env.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { type AskedController, asked } from '../support/asked-controller.ts';

@@ -14,9 +14,9 @@ import {
   topicLogSettings,
 } from '../../src/core/log/topic-config.ts';
 import { BatchView } from '../../src/core/records/batch-view.ts';
+import { controllerFeatures } from '../../src/features/controller-features.ts';
 import { DataDirectory } from '../../src/server/storage/data-directory.ts';
 import { checkMetadataAge } from '../../src/server/storage/metadata-age.ts';
-import { controllerFeatures } from '../../src/server/wiring/controller-features.ts';
 import { type AskedController, asked } from '../support/asked-controller.ts';
 import { registrationOf } from '../support/broker-registration.ts';
 import { makeBatch } from '../unit/core/log/log-world.ts';

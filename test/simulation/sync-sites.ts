@@ -20,7 +20,7 @@ const isShared = ({ place, method }: Frame): boolean =>
 
 /** Files whose functions hand each call on as it is; no part of a site. */
 const handsOn = ({ place }: Frame): boolean =>
-  /^src\/(?:core\/log\/disk\/(?:retrying-files|bad-sectors)|cli\/counted-files|base\/telemetry\/timed-file)\./.test(
+  /^src\/(?:core\/log\/disk\/(?:retrying-files|bad-sectors)|cli\/input\/counted-files|base\/telemetry\/timed-file)\./.test(
     place,
   );
 

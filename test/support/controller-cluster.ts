@@ -7,7 +7,7 @@ import { QuorumAdmin } from '../../src/core/controller/quorum-admin.ts';
 import { MetadataQuorum } from '../../src/core/quorum/metadata-quorum.ts';
 import type { Member } from '../../src/core/raft/configuration.ts';
 import type { RaftMessage } from '../../src/core/raft/messages.ts';
-import { controllerFeatures } from '../../src/server/wiring/controller-features.ts';
+import { controllerFeatures } from '../../src/features/controller-features.ts';
 import { serveController } from '../../src/server/wiring/controller-service.ts';
 import { forwardingController } from '../../src/server/wiring/forwarding-controller.ts';
 import { Scheduler } from '../simulation/env/scheduler.ts';

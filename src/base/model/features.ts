@@ -13,7 +13,7 @@ export interface FeatureRange {
  *
  * A release runs at its own level and at that of the release before, so that it can be rolled out
  * and back. A check of the level therefore lives for one release. Then it goes, or becomes a step
- * of `controller/migration/`.
+ * of `core/controller/raise.ts`.
  */
 export const METADATA_VERSION = 'metadata.version';
 

@@ -163,15 +163,18 @@ export interface Context extends BrokerServices {
 }
 
 /**
- * All that the core asks of the features, apart from the `TopicListener`s. `server/wiring/` supplies
- * it. A context always has the services of the features, too, so it can be passed on as it is.
+ * What the features add to the calls and the life cycle of the core. A context always has the
+ * services of the features, too, so it can be passed on as it is.
  */
 export interface BrokerFeatures {
   /** The checks for a plain producer, by the kind of the topic. */
   writePolicies(context: Context): PolicyOf;
   /** Why the shard of a partition is out of service here. */
   whyStopped(partition: TopicPartition): Advice<string> | undefined;
-  /** Asks the leaders for the offsets at a time, or -1 for the ends. Undefined if one does not tell. */
+  /**
+   * Asks the leaders for the offsets at a time, or -1 for the ends. Undefined if one does not tell.
+   * Only the peer service of queues has such a call.
+   */
   findOffsets(
     image: MetadataImage,
     topic: string,

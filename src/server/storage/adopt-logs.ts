@@ -29,7 +29,7 @@ import { readIfThere } from '../../core/log/segment/index-files.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../../core/log/topic-config.ts';
 import { readCheckpoints } from '../../core/log/write/checkpoint-file.ts';
 import { type MetadataImage, topicByName } from '../../core/metadata/image.ts';
-import { controllerFeatures } from '../wiring/controller-features.ts';
+import { controllerFeatures } from '../../features/controller-features.ts';
 import { checkCopiedFolder, statedLogStart } from './copied-folder.ts';
 import { DataDirectory } from './data-directory.ts';
 import { describeLog } from './describe-log.ts';

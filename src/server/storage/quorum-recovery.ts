@@ -15,7 +15,7 @@ import { EPOCH_GAP, POSITION_GAP } from '../../core/metadata/recovery-gaps.ts';
 import { encodeSnapshot } from '../../core/quorum/peers/snapshot-chunks.ts';
 import { type Configuration, isVoter, type Member } from '../../core/raft/configuration.ts';
 import type { Position } from '../../core/raft/entry.ts';
-import { controllerFeatures } from '../wiring/controller-features.ts';
+import { controllerFeatures } from '../../features/controller-features.ts';
 import { DataDirectory } from './data-directory.ts';
 
 /** What a stopped node knows. An operator compares these to choose the node to recover. */

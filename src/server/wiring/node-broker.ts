@@ -46,6 +46,7 @@ import type { LogEndRequest } from '../../core/replication/log-ends.ts';
 import type { PartitionLookup } from '../../core/replication/partition-lookup.ts';
 import { ReplicaManager } from '../../core/replication/replica-manager.ts';
 import { Cuts } from '../../features/backup/broker/cuts.ts';
+import { brokerFeatures } from '../../features/broker-features.ts';
 import { DeadLetterEraser } from '../../features/event-stores/broker/erasures/dead-letter-eraser.ts';
 import { Erasures } from '../../features/event-stores/broker/erasures/erasures.ts';
 import { RedriveFence } from '../../features/event-stores/broker/erasures/redrive-fence.ts';
@@ -62,7 +63,6 @@ import { ShareGroups } from '../../features/queues/broker/share/share-groups.ts'
 import { ShareSessions } from '../../features/queues/broker/share/share-sessions.ts';
 import { Schedules } from '../../features/schedules/broker/schedules.ts';
 import { Tiers } from '../../features/tiers/tiers.ts';
-import { brokerFeatures } from './broker-features.ts';
 
 /** A broker with all features. What clients ask of it goes through `api`. */
 export class NodeBroker extends Broker<FeatureServices> {

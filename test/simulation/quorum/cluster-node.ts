@@ -8,7 +8,7 @@ import { RaftStorage, type StorageBatch } from '../../../src/core/quorum/storage
 import type { Configuration, Member } from '../../../src/core/raft/configuration.ts';
 import type { RoleName } from '../../../src/core/raft/effects.ts';
 import type { RaftMessage } from '../../../src/core/raft/messages.ts';
-import { controllerFeatures } from '../../../src/server/wiring/controller-features.ts';
+import { controllerFeatures } from '../../../src/features/controller-features.ts';
 import { type AskedController, asked } from '../../support/asked-controller.ts';
 import { realLogger } from '../../support/real-logger.ts';
 import type { Fate } from '../env/fate.ts';

@@ -1,11 +1,6 @@
 import { ApiError, Errors } from '../../../base/model/errors.ts';
 import type { NodeId } from '../../../base/model/ids.ts';
-import type { CutService } from '../../../base/rpc/generated/varve/internal/v1/cut.ts';
-import type { DeadLetterService } from '../../../base/rpc/generated/varve/internal/v1/dead_letters.ts';
-import type { ErasureService } from '../../../base/rpc/generated/varve/internal/v1/erasure.ts';
-import type { QueueStateService } from '../../../base/rpc/generated/varve/internal/v1/queue_state.ts';
 import type { RepairService } from '../../../base/rpc/generated/varve/internal/v1/repair.ts';
-import type { SchedulerService } from '../../../base/rpc/generated/varve/internal/v1/scheduler.ts';
 import type { SeedService } from '../../../base/rpc/generated/varve/internal/v1/tier.ts';
 import type { TransactionPeerService } from '../../../base/rpc/generated/varve/internal/v1/transaction_peer.ts';
 import type { HandlerTable, Method } from '../../../base/rpc/method.ts';
@@ -20,29 +15,11 @@ import type { PeerChannels } from './peer-channels.ts';
 
 const MIB = 1024 * 1024;
 
-const budgetOf = (maxMiB: number, slackMiB: number): RequestBudget => ({
+export const budgetOf = (maxMiB: number, slackMiB: number): RequestBudget => ({
   maxBytes: maxMiB * MIB,
   maxFields: 16,
   heapBytes: (messageBytes) => slackMiB * MIB + 4 * messageBytes,
 });
-
-/** The largest request has a dead letter of the largest size. */
-export const queuePeerMethods: MethodsOf<QueueStateService> = reflectedMethods(
-  'varve/internal/v1/queue_state.proto',
-  budgetOf(32, 16),
-);
-
-/** Each id and each range of dead letters is a field. */
-export const deadLetterPeerMethods: MethodsOf<DeadLetterService> = reflectedMethods(
-  'varve/internal/v1/dead_letters.proto',
-  { ...budgetOf(1, 4), maxFields: 10_000 },
-);
-
-/** The largest request has a scheduled record of the largest size. */
-export const schedulePeerMethods: MethodsOf<SchedulerService> = reflectedMethods(
-  'varve/internal/v1/scheduler.proto',
-  budgetOf(8, 1),
-);
 
 /**
  * Each partition and each marker is a field. The space beyond the limit lets the coordinator say
@@ -51,16 +28,6 @@ export const schedulePeerMethods: MethodsOf<SchedulerService> = reflectedMethods
 export const transactionPeerMethods: MethodsOf<TransactionPeerService> = reflectedMethods(
   'varve/internal/v1/transaction_peer.proto',
   { ...budgetOf(16, 32), maxFields: 2 * MAX_PARTITIONS },
-);
-
-/** The largest request has a key of the largest size. Each key is a field. */
-export const erasurePeerMethods: MethodsOf<ErasureService> = reflectedMethods(
-  'varve/internal/v1/erasure.proto',
-  { ...budgetOf(32, 16), maxFields: 8_192 },
-);
-
-export const cutPeerMethods: MethodsOf<CutService> = reflectedMethods(
-  'varve/internal/v1/cut.proto',
 );
 
 export const repairPeerMethods: MethodsOf<RepairService> = reflectedMethods(

@@ -69,13 +69,13 @@ const isCompacted = ({ metadata, topicDefaults }: Context, { configs }: TopicIma
 
 async function brokenCompaction(context: Context, { name }: TopicImage): Promise<string[]> {
   const has = await hasRecords(context, name);
-  if (has === undefined) throw unknown(`${name} has records`);
+  if (has === undefined) throw notToldByLeader(`${name} has records`);
   return has
     ? ['their old values would outlast compaction and tombstones; copy it to a new topic instead']
     : [];
 }
 
-export const unknown = (what: string): ApiError =>
+export const notToldByLeader = (what: string): ApiError =>
   new ApiError(
     Errors.LEADER_NOT_AVAILABLE,
     unconfirmed(`no leader has told whether ${what}`).detail,

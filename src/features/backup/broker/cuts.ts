@@ -3,12 +3,17 @@ import { ApiError, Errors } from '../../../base/model/errors.ts';
 import type { NodeId } from '../../../base/model/ids.ts';
 import type { CutService } from '../../../base/rpc/generated/varve/internal/v1/cut.ts';
 import type { LedPartition, TakeCutRequest } from '../../../base/rpc/generated/varve/v1/backup.ts';
-import { cutPeerMethods, type PeerDeps, Peers } from '../../../core/broker/peers/peer-services.ts';
+import { type MethodsOf, reflectedMethods } from '../../../base/rpc/protobuf/proto-codec.ts';
+import { type PeerDeps, Peers } from '../../../core/broker/peers/peer-services.ts';
 import type { CommitHold } from '../../../core/broker/transactions/commit-hold.ts';
 import { TRANSACTIONS_TOPIC } from '../../../core/metadata/image.ts';
 import type { LeaderRole } from '../../../core/replication/leader-role.ts';
 import type { ReplicaManager } from '../../../core/replication/replica-manager.ts';
 import { ledPartition, type NotedEnd, type NotedEnds, noteEnd } from './read-partitions.ts';
+
+export const cutPeerMethods: MethodsOf<CutService> = reflectedMethods(
+  'varve/internal/v1/cut.proto',
+);
 
 /** A broker that dies while it drives a cut holds no producer up for longer. */
 const HOLD_MS = 250;

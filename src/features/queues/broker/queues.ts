@@ -16,10 +16,11 @@ import type {
   KeyBacklog,
 } from '../../../base/rpc/generated/varve/v1/admin.ts';
 import type { JobPartition } from '../../../base/rpc/generated/varve/v1/job.ts';
+import { type MethodsOf, reflectedMethods } from '../../../base/rpc/protobuf/proto-codec.ts';
 import type { Metrics } from '../../../base/telemetry/metrics.ts';
 import type { GroupConfig } from '../../../core/broker/groups/group-config.ts';
 import type { PeerChannels } from '../../../core/broker/peers/peer-channels.ts';
-import { Peers, queuePeerMethods } from '../../../core/broker/peers/peer-services.ts';
+import { budgetOf, Peers } from '../../../core/broker/peers/peer-services.ts';
 import type { Produce } from '../../../core/broker/produce/produce.ts';
 import type { TopicListener } from '../../../core/broker/topics/topic-listeners.ts';
 import type { ControllerApi } from '../../../core/controller/api/controller-api.ts';
@@ -57,6 +58,12 @@ import { declareQueueMeters, type QueueMeters } from './queue-meters.ts';
 import type { QueuePartition } from './queue-partition.ts';
 import type { Worker, WorkerHost, WorkerIdentity } from './worker.ts';
 import { WorkerSession, type WorkerSink } from './worker-session.ts';
+
+/** The largest request has a dead letter of the largest size. */
+export const queuePeerMethods: MethodsOf<QueueStateService> = reflectedMethods(
+  'varve/internal/v1/queue_state.proto',
+  budgetOf(32, 16),
+);
 
 const DRAIN_MS = 1_000;
 const CATCH_UP_MS = 2_000;

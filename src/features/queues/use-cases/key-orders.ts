@@ -1,5 +1,5 @@
 import { counted } from '../../../base/model/quantities.ts';
-import { unknown } from '../../../core/broker/use-cases/add-partitions.ts';
+import { notToldByLeader } from '../../../core/broker/use-cases/add-partitions.ts';
 import { onGroup } from '../../../core/broker/use-cases/rights.ts';
 import type { TopicImage } from '../../../core/metadata/image.ts';
 import type { FeatureContext } from '../../feature-services.ts';
@@ -40,7 +40,7 @@ export async function brokenOrders(
       losses.push(
         `${queue} could run their new jobs before its ${counted(count, 'unfinished job')}; stop the producers, and let it finish first`,
       );
-    else if (!isComplete) throw unknown(`${queue} has unfinished jobs in ${topic}`);
+    else if (!isComplete) throw notToldByLeader(`${queue} has unfinished jobs in ${topic}`);
   }
   return losses;
 }

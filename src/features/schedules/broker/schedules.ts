@@ -28,11 +28,12 @@ import type {
 } from '../../../base/rpc/generated/varve/v1/schedule.ts';
 import type { RequestMemory } from '../../../base/rpc/memory/request-memory.ts';
 import { malformedRequest } from '../../../base/rpc/method.ts';
+import { type MethodsOf, reflectedMethods } from '../../../base/rpc/protobuf/proto-codec.ts';
 import type { Metrics } from '../../../base/telemetry/metrics.ts';
 import type { BrokerConfig } from '../../../core/broker/broker-config.ts';
 import type { GroupConfig } from '../../../core/broker/groups/group-config.ts';
 import type { PeerChannels } from '../../../core/broker/peers/peer-channels.ts';
-import { Peers, schedulePeerMethods } from '../../../core/broker/peers/peer-services.ts';
+import { budgetOf, Peers } from '../../../core/broker/peers/peer-services.ts';
 import { ITEM_OVERHEAD_BYTES } from '../../../core/broker/produce/produce.ts';
 import type { TopicListener } from '../../../core/broker/topics/topic-listeners.ts';
 import type { ControllerApi } from '../../../core/controller/api/controller-api.ts';
@@ -56,6 +57,12 @@ import { scheduleMeters } from './schedule-meters.ts';
 import { ScheduleShard, type ShardDeps } from './schedule-shard.ts';
 import { ShardLister } from './shard-lister.ts';
 import { Targets, type TargetsDeps } from './targets.ts';
+
+/** The largest request has a scheduled record of the largest size. */
+export const schedulePeerMethods: MethodsOf<SchedulerService> = reflectedMethods(
+  'varve/internal/v1/scheduler.proto',
+  budgetOf(8, 1),
+);
 
 const MAX_SHARDS = 16;
 const CLOCK_CHECK_MS = 10_000;

@@ -1,6 +1,6 @@
 import { ApiError } from '../../../base/model/errors.ts';
 import { MAX_LISTED } from '../../../base/rpc/api/schedule-service.ts';
-import { unknown } from '../../../core/broker/use-cases/add-partitions.ts';
+import { notToldByLeader } from '../../../core/broker/use-cases/add-partitions.ts';
 import { activeStandby, type TopicImage } from '../../../core/metadata/image.ts';
 import type { FeatureContext } from '../../feature-services.ts';
 
@@ -18,7 +18,7 @@ export async function strandedSchedules(
     const page = await schedules
       .list({ topic, id: '', limit: MAX_LISTED, cursor })
       .catch((error) => {
-        throw error instanceof ApiError ? unknown(`${topic} has scheduled records`) : error;
+        throw error instanceof ApiError ? notToldByLeader(`${topic} has scheduled records`) : error;
       });
     if (page.schedules.some(({ key, followsKey }) => key && !followsKey)) break;
     if (page.cursor === '') return [];

@@ -27,11 +27,11 @@ import {
 } from '../../../../src/core/log/topic-config.ts';
 import { loginSettings } from '../../../../src/core/login/login-config.ts';
 import type { RequiredAcks } from '../../../../src/core/replication/partition.ts';
+import { controllerFeatures } from '../../../../src/features/controller-features.ts';
 import { tierSettings } from '../../../../src/features/tiers/tier-config.ts';
 import { allSettings } from '../../../../src/server/all-settings.ts';
 import { DataDirectory } from '../../../../src/server/storage/data-directory.ts';
 import { describeLog } from '../../../../src/server/storage/describe-log.ts';
-import { controllerFeatures } from '../../../../src/server/wiring/controller-features.ts';
 import { NodeBroker } from '../../../../src/server/wiring/node-broker.ts';
 import { type SimulatedMachine, simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 import { type AskedController, asked } from '../../../support/asked-controller.ts';

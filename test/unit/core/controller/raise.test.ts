@@ -14,7 +14,7 @@ import {
   replayAll,
   topicByName,
 } from '../../../../src/core/metadata/image.ts';
-import { controllerFeatures } from '../../../../src/server/wiring/controller-features.ts';
+import { controllerFeatures } from '../../../../src/features/controller-features.ts';
 import { registrationRecord } from '../../../support/broker-registration.ts';
 
 const idOf = (name) => name.replace(/\W/g, '').padEnd(22, 'A');

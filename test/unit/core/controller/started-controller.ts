@@ -9,7 +9,7 @@ import { Controller } from '../../../../src/core/controller/controller.ts';
 import type { NewTopic } from '../../../../src/core/controller/topics/create-topics.ts';
 import { type MetadataImage, topicByName } from '../../../../src/core/metadata/image.ts';
 import { MetadataQuorum, NO_PEERS } from '../../../../src/core/quorum/metadata-quorum.ts';
-import { controllerFeatures } from '../../../../src/server/wiring/controller-features.ts';
+import { controllerFeatures } from '../../../../src/features/controller-features.ts';
 import { type AskedController, asked } from '../../../support/asked-controller.ts';
 import { registrationOf } from '../../../support/broker-registration.ts';
 

@@ -9,11 +9,8 @@ import type {
   FindMarkersResponse,
   FindRemovedRequest,
 } from '../../../../base/rpc/generated/varve/internal/v1/erasure.ts';
-import {
-  erasurePeerMethods,
-  type PeerDeps,
-  Peers,
-} from '../../../../core/broker/peers/peer-services.ts';
+import { type MethodsOf, reflectedMethods } from '../../../../base/rpc/protobuf/proto-codec.ts';
+import { budgetOf, type PeerDeps, Peers } from '../../../../core/broker/peers/peer-services.ts';
 import { offsetOf, pointerTo } from '../../../../core/log/derived/keys/entries.ts';
 import { filteredTables } from '../../../../core/metadata/filtered-tables.ts';
 import {
@@ -27,6 +24,12 @@ import type { ReplicaManager } from '../../../../core/replication/replica-manage
 import { walkLog } from '../../../queues/broker/record-walk.ts';
 import { type Origin, sourcesOf } from '../../../queues/rules/origin.ts';
 import { ErasingJobs } from './erasing-jobs.ts';
+
+/** The largest request has a key of the largest size. Each key is a field. */
+export const erasurePeerMethods: MethodsOf<ErasureService> = reflectedMethods(
+  'varve/internal/v1/erasure.proto',
+  { ...budgetOf(32, 16), maxFields: 8_192 },
+);
 
 const KEYS_AT_A_TIME = 1_000;
 

@@ -6,9 +6,10 @@ import type {
   TrimLettersRequest,
   TrimLettersResponse,
 } from '../../../../base/rpc/generated/varve/internal/v1/dead_letters.ts';
+import { type MethodsOf, reflectedMethods } from '../../../../base/rpc/protobuf/proto-codec.ts';
 import { ClientReads } from '../../../../core/broker/limits/client-reads.ts';
 import { deleteRecords } from '../../../../core/broker/offsets/offsets.ts';
-import { deadLetterPeerMethods, Peers } from '../../../../core/broker/peers/peer-services.ts';
+import { budgetOf, Peers } from '../../../../core/broker/peers/peer-services.ts';
 import type { TopicListener } from '../../../../core/broker/topics/topic-listeners.ts';
 import { topicByName, topicState } from '../../../../core/metadata/image.ts';
 import { queueOfRedriveTopic, redriveTopicOf } from '../../../../core/metadata/queues.ts';
@@ -23,6 +24,12 @@ import {
 } from './dead-letter-deps.ts';
 import { DeadLetterLog, PAGE_BYTES } from './dead-letter-log.ts';
 import { Settler } from './settler.ts';
+
+/** Each id and each range of dead letters is a field. */
+export const deadLetterPeerMethods: MethodsOf<DeadLetterService> = reflectedMethods(
+  'varve/internal/v1/dead_letters.proto',
+  { ...budgetOf(1, 4), maxFields: 10_000 },
+);
 
 const BETWEEN_ATTEMPTS_MS = 1_000;
 

@@ -1,17 +1,13 @@
-import type { BrokerFeatures, GrowthCheck } from '../../core/broker/broker-services.ts';
-import type { PolicyOf } from '../../core/broker/produce/write-policy.ts';
-import { onTopic } from '../../core/broker/use-cases/rights.ts';
-import { Erasing } from '../../features/event-stores/use-cases/erasing.ts';
-import type { FeatureContext, FeatureServices } from '../../features/feature-services.ts';
-import { findStarts } from '../../features/queues/broker/share/queue-leaders.ts';
-import {
-  brokenOrders,
-  jobCounter,
-  orderedQueuesOf,
-} from '../../features/queues/use-cases/key-orders.ts';
-import { checkNotTakenOver } from '../../features/queues/use-cases/queue-starts.ts';
-import { checkHolds } from '../../features/queues/use-cases/retention-holds.ts';
-import { strandedSchedules } from '../../features/schedules/use-cases/stranded-schedules.ts';
+import type { BrokerFeatures, GrowthCheck } from '../core/broker/broker-services.ts';
+import type { PolicyOf } from '../core/broker/produce/write-policy.ts';
+import { onTopic } from '../core/broker/use-cases/rights.ts';
+import { Erasing } from './event-stores/use-cases/erasing.ts';
+import type { FeatureContext, FeatureServices } from './feature-services.ts';
+import { findStarts } from './queues/broker/share/queue-leaders.ts';
+import { brokenOrders, jobCounter, orderedQueuesOf } from './queues/use-cases/key-orders.ts';
+import { checkNotTakenOver } from './queues/use-cases/queue-starts.ts';
+import { checkHolds } from './queues/use-cases/retention-holds.ts';
+import { strandedSchedules } from './schedules/use-cases/stranded-schedules.ts';
 
 export const brokerFeatures = ({
   queues,

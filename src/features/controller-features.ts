@@ -1,26 +1,23 @@
-import { DEPLOYS_LEVEL, LIFE_CYCLE_LEVEL } from '../../base/model/features.ts';
+import { DEPLOYS_LEVEL, LIFE_CYCLE_LEVEL } from '../base/model/features.ts';
 import type {
   ChangePlan,
   ControllerFeatures,
   DecisionContext,
-} from '../../core/controller/change-plan.ts';
-import type { MetadataImage } from '../../core/metadata/image.ts';
-import { touchedQueues } from '../../core/metadata/queue-index.ts';
-import { renewSnapshotTables } from '../../features/event-stores/controller/renew-snapshot-tables.ts';
+} from '../core/controller/change-plan.ts';
+import type { MetadataImage } from '../core/metadata/image.ts';
+import { touchedQueues } from '../core/metadata/queue-index.ts';
+import { renewSnapshotTables } from './event-stores/controller/renew-snapshot-tables.ts';
 import {
   adoptQueueTopics,
   limitAgeOfQueueStates,
   markDeadLetterTopics,
-} from '../../features/queues/controller/dead-letter-topics.ts';
-import { forgetEndsOfNewTopics } from '../../features/queues/controller/former-filters.ts';
-import {
-  type AccessPolicy,
-  followReaders,
-} from '../../features/queues/controller/retention-holds.ts';
-import { followGroupSettings } from '../../features/queues/controller/share-groups.ts';
-import { noteNewCopies } from '../../features/queues/controller/store-copies.ts';
-import { adoptHolds, markOldDeadLetters } from '../../features/queues/controller/to-level-6.ts';
-import { noteRunningCopies, recognizeKinds } from '../../features/queues/controller/to-level-7.ts';
+} from './queues/controller/dead-letter-topics.ts';
+import { forgetEndsOfNewTopics } from './queues/controller/former-filters.ts';
+import { type AccessPolicy, followReaders } from './queues/controller/retention-holds.ts';
+import { followGroupSettings } from './queues/controller/share-groups.ts';
+import { noteNewCopies } from './queues/controller/store-copies.ts';
+import { adoptHolds, markOldDeadLetters } from './queues/controller/to-level-6.ts';
+import { noteRunningCopies, recognizeKinds } from './queues/controller/to-level-7.ts';
 
 function followChange(plan: ChangePlan, before: MetadataImage, context: DecisionContext): void {
   if (plan.records.length === 0) return;

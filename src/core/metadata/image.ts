@@ -89,34 +89,7 @@ export interface TopicImage {
   readonly marks?: PersistentMap<number, PartitionMarks>;
 }
 
-export interface PartitionImage {
-  /** The preferred leader first. */
-  readonly replicas: readonly NodeId[];
-  readonly isr: readonly NodeId[];
-  /** Replicas that are not in sync but have every safe record. */
-  readonly eligible: readonly NodeId[];
-  /** New replicas of a move that are not in sync yet. */
-  readonly adding: readonly NodeId[];
-  /** Replicas that are removed when the new ones are in sync. */
-  readonly removing: readonly NodeId[];
-  /** One of the in-sync replicas; null if none can lead. */
-  readonly leader: NodeId | null;
-  readonly leaderEpoch: LeaderEpoch;
-  /** Every change of the partition raises it. */
-  readonly partitionEpoch: number;
-  /**
-   * The leader epoch that began with the upgrade to transactions; missing if the partition is
-   * younger. Before it, leaders stored transactional batches that no coordinator knew.
-   */
-  readonly transactionsFrom?: LeaderEpoch | undefined;
-  /** The leader epoch of the last election that gave up records; missing if none is recorded. */
-  readonly uncleanEpoch?: LeaderEpoch | undefined;
-  /**
-   * When it was created, in ms since 1970. Missing if that was below metadata.version 9, or if its
-   * records come from another cluster.
-   */
-  readonly createdMs?: number | undefined;
-}
+export type PartitionImage = Omit<PartitionRecord, 'type' | 'topicId' | 'index'>;
 
 /**
  * The metadata of the cluster at one position of its log. It is immutable. A changed image shares
@@ -171,12 +144,7 @@ export interface MetadataImage {
   readonly nextProducerId: ProducerId;
 }
 
-export interface ClusterImage {
-  readonly clusterId: string;
-  /** The data directory of the controller that formed the cluster. */
-  readonly directoryId: string;
-  readonly format: number;
-}
+export type ClusterImage = Omit<ClusterRecord, 'type'>;
 
 /** The metadata before the first record. */
 export const emptyImage: MetadataImage = {

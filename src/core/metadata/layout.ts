@@ -70,13 +70,17 @@ export const list = <T>(item: Layout<T>): Layout<readonly T[]> => ({
 });
 
 /** A flag, and then the value unless it is `none`. */
-export const optional = <T, const None>(value: Layout<T>, none: None): Layout<T | None> => ({
+export const optional = <T, const None>(
+  value: Layout<T>,
+  none: None,
+  isGiven: Layout<boolean> = flag,
+): Layout<T | None> => ({
   minBytes: 1,
   write(out, given, version) {
-    flag.write(out, given !== none, version);
+    isGiven.write(out, given !== none, version);
     if (given !== none) value.write(out, given as T, version);
   },
-  read: (reader, version) => (flag.read(reader, version) ? value.read(reader, version) : none),
+  read: (reader, version) => (isGiven.read(reader, version) ? value.read(reader, version) : none),
 });
 
 /** A field that earlier versions of its record lack. */

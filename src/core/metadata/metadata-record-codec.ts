@@ -35,7 +35,7 @@ import {
   text,
   topicId,
 } from './layout.ts';
-import { METADATA_FORMAT, type MetadataRecord } from './metadata-records.ts';
+import { METADATA_FORMAT, type MetadataRecord, type TopicDeletion } from './metadata-records.ts';
 import {
   partitionChangeVersion,
   partitionVersion,
@@ -45,7 +45,6 @@ import {
   writePartitionChange,
 } from './partition-record-codec.ts';
 import { queueVersion, readQueue, writeQueue } from './queue-record-codec.ts';
-import { readRenameTopic, writeRenameTopic } from './rename-record-codec.ts';
 
 /** A newer version of Varve has written the metadata. */
 export class NewerFormatError extends Error {
@@ -71,6 +70,7 @@ interface Format<R> {
 
 const nodeId = mapped(count, ids.nodeId, Number);
 const brokerEpoch = mapped(long, ids.brokerEpoch, Number);
+const leaderEpoch = mapped(count, ids.leaderEpoch, Number);
 const port = checked(count, 'a port', (n) => n <= 65_535);
 const state = oneOf(['fenced', 'unfenced', 'shutting-down']);
 const role = oneOf(['voter', 'observer']);
@@ -80,6 +80,27 @@ const lostAs: Layout<'voter' | 'observer' | undefined> = {
   write: (out, value, version) =>
     (version < 4 ? role : optional(role, undefined)).write(out, value!, version),
   read: (reader, version) => (version < 4 ? role : optional(role, undefined)).read(reader, version),
+};
+const deletionFields = struct<TopicDeletion>({
+  name: text,
+  deletedAtMs: int64,
+  purgeAtMs: int64,
+  deletedBy: since(2, text),
+});
+/** A byte says in which version the fields follow, or is 0 if the topic is not deleted. */
+const deletion: Layout<TopicDeletion | undefined> = {
+  minBytes: 1,
+  write(out, value) {
+    const version = value === undefined ? 0 : value.deletedBy === undefined ? 1 : 2;
+    out.int8(version);
+    if (value !== undefined) deletionFields.write(out, value, version);
+  },
+  read(reader) {
+    const version = reader.int8();
+    if (version < 0 || version > 2)
+      throw new CorruptError(`a renamed topic has the flag ${version}`);
+    return version === 0 ? undefined : deletionFields.read(reader, version);
+  },
 };
 const config = { key: text, value: optional(text, null) };
 const acl = struct<Acl>({
@@ -197,7 +218,13 @@ const formats: { readonly [T in Type]: Format<Fields<T>> } = {
   'access-file': { id: 22, layout: struct({ revision: count }) },
   'rename-topic': {
     id: 23,
-    layout: { write: writeRenameTopic, read: readRenameTopic },
+    layout: struct<Fields<'rename-topic'>>({
+      topicId,
+      name: text,
+      formerNames: list(text),
+      namedFrom: list(leaderEpoch),
+      deletion,
+    }),
   },
   'topic-restore': {
     id: 26,
@@ -214,7 +241,7 @@ const formats: { readonly [T in Type]: Format<Fields<T>> } = {
     layout: checked(
       struct<Fields<'topic-growth'>>({
         topicId,
-        epochs: list(mapped(count, ids.leaderEpoch, Number)),
+        epochs: list(leaderEpoch),
         ends: list(checked(int64, 'an offset', (n) => n >= -1)),
       }),
       'a growth',

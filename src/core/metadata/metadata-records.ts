@@ -145,24 +145,27 @@ export interface PartitionRecord {
   readonly adding: readonly NodeId[];
   /** Replicas that are removed when the new ones are in sync. */
   readonly removing: readonly NodeId[];
+  /** One of the in-sync replicas; null if none can lead. */
   readonly leader: NodeId | null;
   readonly leaderEpoch: LeaderEpoch;
   /** Every change of the partition raises it. */
   readonly partitionEpoch: number;
-  /** See `PartitionImage`. */
+  /**
+   * The leader epoch that began with the upgrade to transactions; missing if the partition is
+   * younger. Before it, leaders stored transactional batches that no coordinator knew.
+   */
   readonly transactionsFrom?: LeaderEpoch | undefined;
-  /** See `PartitionImage`. */
+  /** The leader epoch of the last election that gave up records; missing if none is recorded. */
   readonly uncleanEpoch?: LeaderEpoch | undefined;
-  /** See `PartitionImage`. */
+  /**
+   * When it was created, in ms since 1970. Missing if that was below metadata.version 9, or if its
+   * records come from another cluster.
+   */
   readonly createdMs?: number | undefined;
 }
 
 /** The replicas of a partition, and its move if there is one. */
-export interface ReplicaAssignment {
-  readonly replicas: readonly NodeId[];
-  readonly adding: readonly NodeId[];
-  readonly removing: readonly NodeId[];
-}
+export type ReplicaAssignment = Pick<PartitionRecord, 'replicas' | 'adding' | 'removing'>;
 
 /** The new state of a partition. */
 export interface PartitionChangeRecord {

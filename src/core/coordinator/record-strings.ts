@@ -1,5 +1,5 @@
 import { ByteReader, CorruptError } from '../../base/codec/reader.ts';
-import type { ByteWriter } from '../../base/codec/writer.ts';
+import { ByteWriter } from '../../base/codec/writer.ts';
 
 /** Most bytes of a string: its length takes two bytes. */
 const MAX_STRING_BYTES = 32_767;
@@ -45,6 +45,24 @@ export function readCompactString(reader: ByteReader): string {
   const text = readNullableCompactString(reader);
   if (text === null) throw new CorruptError('a string that must be there is null');
   return text;
+}
+
+export type Tag = readonly [tag: number, bytes: Uint8Array];
+
+export function numberTag(tag: number, value: number): Tag {
+  const out = new ByteWriter(8);
+  out.int64(value);
+  return [tag, out.toBytes()];
+}
+
+/** Writes the tagged fields of Kafka's flexible formats. */
+export function writeTags(out: ByteWriter, tags: readonly Tag[]): void {
+  out.uvarint(tags.length);
+  for (const [tag, bytes] of tags) {
+    out.uvarint(tag);
+    out.uvarint(bytes.length);
+    out.bytes(bytes);
+  }
 }
 
 /** Reads the tagged fields of Kafka's flexible formats. */

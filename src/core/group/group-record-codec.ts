@@ -3,12 +3,15 @@ import { ByteWriter } from '../../base/codec/writer.ts';
 import { type TopicId, topicId } from '../../base/model/ids.ts';
 import { type KeyedBytes, markerEntry } from '../coordinator/partition-log.ts';
 import {
+  numberTag,
   readCompactString,
   readNullableCompactString,
   readNullableString,
   readString,
+  type Tag,
   writeCompactString,
   writeString,
+  writeTags,
 } from '../coordinator/record-strings.ts';
 import type { CommittedOffset, GroupRecord, StoredGroup, StoredMember } from './group-records.ts';
 import { decodeModernRecord, encodeModernRecord } from './modern-record-codec.ts';
@@ -29,7 +32,7 @@ const EXPIRES_TAG = 10_000;
 /** Varve's own tags, without bytes. */
 const OF_KAFKA_TAG = 10_001;
 const OWN_EPOCH_TAG = 10_002;
-const INT64_BYTES = 8;
+const NO_BYTES = new Uint8Array(0);
 
 /**
  * Writes records in the formats of Kafka's `__consumer_offsets`, so that its tools can read them.
@@ -90,22 +93,12 @@ function encodeOffset({
   out.int32(committed.leaderEpoch);
   writeCompactString(out, committed.metadata);
   out.int64(committed.committedMs);
-  const flag = isOfKafka ? OF_KAFKA_TAG : hasOwnEpoch && OWN_EPOCH_TAG;
-  out.uvarint((id === null ? 0 : 1) + (expiresMs === undefined ? 0 : 1) + (flag ? 1 : 0));
-  if (id !== null) {
-    out.uvarint(TOPIC_ID_TAG);
-    out.uvarint(TOPIC_ID_BYTES);
-    out.bytes(Buffer.from(id, 'base64url'));
-  }
-  if (expiresMs !== undefined) {
-    out.uvarint(EXPIRES_TAG);
-    out.uvarint(INT64_BYTES);
-    out.int64(expiresMs);
-  }
-  if (flag) {
-    out.uvarint(flag);
-    out.uvarint(0);
-  }
+  const tags: Tag[] = [];
+  if (id !== null) tags.push([TOPIC_ID_TAG, Buffer.from(id, 'base64url')]);
+  if (expiresMs !== undefined) tags.push(numberTag(EXPIRES_TAG, expiresMs));
+  if (isOfKafka) tags.push([OF_KAFKA_TAG, NO_BYTES]);
+  else if (hasOwnEpoch) tags.push([OWN_EPOCH_TAG, NO_BYTES]);
+  writeTags(out, tags);
   return out.toBytes();
 }
 

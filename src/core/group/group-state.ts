@@ -2,7 +2,7 @@ import { FIXED_BYTES } from '../../base/model/fixed-costs.ts';
 import { partitionName, type TopicPartition } from '../../base/model/ids.ts';
 import { PersistentMap } from '../../base/model/persistent-map.ts';
 import type { CommittedOffset, GroupRecord, StoredGroup } from './group-records.ts';
-import { type ModernGroup, replayModern } from './modern-group.ts';
+import { type ModernGroup, replayModern, setOrDelete } from './modern-group.ts';
 import {
   endPending,
   noPendingOffsets,
@@ -140,9 +140,3 @@ const partitionOffset = (
   hasOwnEpoch,
   topicId,
 });
-
-const setOrDelete = <V>(
-  map: PersistentMap<string, V>,
-  key: string,
-  value: V | null,
-): PersistentMap<string, V> => (value === null ? map.delete(key) : map.set(key, value));

@@ -108,7 +108,7 @@ function changes(group: ModernGroup, record: ModernRecord): Partial<ModernGroup>
   }
 }
 
-const setOrDelete = <K extends string | number, V>(
+export const setOrDelete = <K extends string | number, V>(
   map: PersistentMap<K, V>,
   key: K,
   value: V | null,

@@ -4,12 +4,15 @@ import { unreachable } from '../../base/model/assert.ts';
 import { type TopicId, topicId } from '../../base/model/ids.ts';
 import type { KeyedBytes } from '../coordinator/partition-log.ts';
 import {
+  numberTag,
   readCompactString,
   readNullableCompactString,
   readString,
   readTags,
+  type Tag,
   writeCompactString,
   writeString,
+  writeTags,
 } from '../coordinator/record-strings.ts';
 import {
   type Assignment,
@@ -152,19 +155,17 @@ type Group = NonNullable<(ModernRecord & { readonly type: 'modern-group' })['val
 
 function writeGroup(out: ByteWriter, { epoch, metadataHash: hash, changedMs }: Group): void {
   out.int32(epoch);
-  out.uvarint((hash === 0n ? 0 : 1) + (changedMs === 0 ? 0 : 1));
-  if (hash !== 0n) {
-    out.uvarint(METADATA_HASH_TAG);
-    out.uvarint(INT64_BYTES);
-    // A hash uses all 64 bits, so that no number can hold it.
-    out.int32(Number(BigInt.asIntN(32, hash >> 32n)));
-    out.uint32(Number(BigInt.asUintN(32, hash)));
-  }
-  if (changedMs !== 0) {
-    out.uvarint(CHANGED_MS_TAG);
-    out.uvarint(INT64_BYTES);
-    out.int64(changedMs);
-  }
+  const tags: Tag[] = [];
+  if (hash !== 0n) tags.push([METADATA_HASH_TAG, encodeHash(hash)]);
+  if (changedMs !== 0) tags.push(numberTag(CHANGED_MS_TAG, changedMs));
+  writeTags(out, tags);
+}
+
+/** A hash uses all 64 bits, so that no number can hold it. */
+function encodeHash(hash: bigint): Uint8Array {
+  const bytes = Buffer.alloc(INT64_BYTES);
+  bytes.writeBigInt64BE(BigInt.asIntN(64, hash));
+  return bytes;
 }
 
 function readGroup(reader: ByteReader): Group {
@@ -189,18 +190,10 @@ function writeMember(out: ByteWriter, member: MemberMetadata): void {
   out.int32(member.rebalanceTimeoutMs);
   writeNullable(out, member.serverAssignor);
   const { classic, sessionTimeoutMs } = member;
-  out.uvarint((classic === undefined ? 0 : 1) + (sessionTimeoutMs === undefined ? 0 : 1));
-  if (classic !== undefined) {
-    const field = encodeClassic(classic);
-    out.uvarint(CLASSIC_MEMBER_TAG);
-    out.uvarint(field.length);
-    out.bytes(field);
-  }
-  if (sessionTimeoutMs !== undefined) {
-    out.uvarint(SESSION_TIMEOUT_TAG);
-    out.uvarint(INT64_BYTES);
-    out.int64(sessionTimeoutMs);
-  }
+  const tags: Tag[] = [];
+  if (classic !== undefined) tags.push([CLASSIC_MEMBER_TAG, encodeClassic(classic)]);
+  if (sessionTimeoutMs !== undefined) tags.push(numberTag(SESSION_TIMEOUT_TAG, sessionTimeoutMs));
+  writeTags(out, tags);
 }
 
 function readMember(reader: ByteReader): MemberMetadata {
@@ -292,10 +285,7 @@ function writeAssignment(out: ByteWriter, assignment: Assignment, epochs?: Assig
       field,
       partitions.map((partition) => ofTopic.get(partition)!),
     );
-    out.uvarint(1);
-    out.uvarint(ASSIGNMENT_EPOCHS_TAG);
-    out.uvarint(field.length);
-    out.bytes(field.toBytes());
+    writeTags(out, [[ASSIGNMENT_EPOCHS_TAG, field.toBytes()]]);
   }
 }
 

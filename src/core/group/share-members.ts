@@ -1,5 +1,4 @@
 import { ApiError, Errors } from '../../base/model/errors.ts';
-import type { TopicId } from '../../base/model/ids.ts';
 import {
   type GroupHappening,
   type MemberOrigin,
@@ -10,6 +9,7 @@ import {
   silenceText,
 } from './group-events.ts';
 import { JOIN_EPOCH } from './modern-group.ts';
+import type { GroupTopic } from './subscription-topics.ts';
 
 export const LEAVE_EPOCH = -1;
 /** The topics of a queue, and its redrive topic. */
@@ -26,11 +26,7 @@ export interface ShareHeartbeat extends MemberOrigin {
 }
 
 /** A member gets all partitions of a topic. */
-export interface AssignedTopic {
-  readonly topicId: TopicId;
-  readonly name: string;
-  readonly partitionCount: number;
-}
+export type AssignedTopic = Omit<GroupTopic, 'racks'>;
 
 export interface ShareMember extends Omit<ShareHeartbeat, 'groupId' | 'caller'> {
   readonly subscribedTopicNames: readonly string[];

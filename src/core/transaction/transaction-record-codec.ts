@@ -3,11 +3,14 @@ import { ByteWriter } from '../../base/codec/writer.ts';
 import { producerId, topicId } from '../../base/model/ids.ts';
 import type { KeyedBytes } from '../coordinator/partition-log.ts';
 import {
+  numberTag,
   readCompactString,
   readString,
   readTags,
+  type Tag,
   writeCompactString,
   writeString,
+  writeTags,
 } from '../coordinator/record-strings.ts';
 import {
   type EnlistedTopic,
@@ -28,8 +31,6 @@ const PREVIOUS_EPOCH_TAG = 10_000;
 const UNCLEAN_EPOCH_TAG = 10_001;
 /** A tag of each topic. */
 const TOPIC_ID_TAG = 10_000;
-
-type Tag = readonly [tag: number, bytes: Uint8Array];
 
 export function encodeTransactionRecord(record: TransactionRecord): KeyedBytes {
   const key = new ByteWriter(64);
@@ -126,18 +127,3 @@ function readTopic(reader: ByteReader): EnlistedTopic {
 
 const readArray = <Item>(reader: ByteReader, read: () => Item): Item[] =>
   Array.from({ length: reader.count(Math.max(0, reader.uvarint() - 1), 1) }, read);
-
-function numberTag(tag: number, value: number): Tag {
-  const out = new ByteWriter(8);
-  out.int64(value);
-  return [tag, out.toBytes()];
-}
-
-function writeTags(out: ByteWriter, tags: readonly Tag[]): void {
-  out.uvarint(tags.length);
-  for (const [tag, bytes] of tags) {
-    out.uvarint(tag);
-    out.uvarint(bytes.length);
-    out.bytes(bytes);
-  }
-}

@@ -129,11 +129,7 @@ describe('record batches', () => {
           isTransactional: by !== undefined,
           ...(by && { producer: by }),
         });
-        for (const record of records) {
-          const size = builder.sizeAfter(record);
-          builder.append(record);
-          expect(builder.estimatedBytes).toBe(size);
-        }
+        for (const record of records) builder.append(record);
         const view = new BatchView(builder.build(), 0);
         // Before the check, which corrects this field.
         expect(view.maxTimestamp).toBe(Math.max(...records.map((record) => record.timestampMs)));

@@ -2,7 +2,7 @@ import { Compression, compress } from '../../base/codec/compression.ts';
 import { ByteWriter } from '../../base/codec/writer.ts';
 import { assert } from '../../base/model/assert.ts';
 import { BATCH_HEADER_BYTES } from './batch-view.ts';
-import { type NewRecord, type RecordPlace, recordBytes, writeRecord } from './record.ts';
+import { type NewRecord, type RecordPlace, writeRecord } from './record.ts';
 import { type BatchProducer, sealBatch } from './seal-batch.ts';
 
 export interface BatchBuilderOptions {
@@ -16,8 +16,7 @@ export interface BatchBuilderOptions {
 /**
  * Builds one batch. Uncompressed batches have exactly the bytes that Kafka's Java client would
  * write. Records carry the producer's time; only a log changes it to the append time
- * (`BatchView.setLogAppendTime`). The caller limits the size: it asks `sizeAfter` before each
- * `append`.
+ * (`BatchView.setLogAppendTime`). The caller limits the size: it reads `estimatedBytes`.
  */
 export class BatchBuilder {
   readonly #options: BatchBuilderOptions;
@@ -45,11 +44,6 @@ export class BatchBuilder {
   /** The size of the batch so far without compression, including the header. */
   get estimatedBytes(): number {
     return this.#writer.length;
-  }
-
-  /** The value of `estimatedBytes` after appending `record`. */
-  sizeAfter(record: NewRecord): number {
-    return this.#writer.length + recordBytes(record, this.#placeOf(record));
   }
 
   append(record: NewRecord): void {

@@ -55,12 +55,6 @@ export function writeRecord(writer: ByteWriter, record: NewRecord, place: Record
   if (headers.length > 0) putHeaders(bytes, at, headers);
 }
 
-/** The number of bytes that `writeRecord` writes. */
-export function recordBytes(record: NewRecord, place: RecordPlace): number {
-  const body = bodyBytes(record, place);
-  return varintBytes(body) + body;
-}
-
 function bodyBytes(record: NewRecord, place: RecordPlace): number {
   const headers = record.headers ?? NO_HEADERS;
   let bytes = 1 + varlongBytes(place.timestampDelta) + varintBytes(place.offsetDelta);

@@ -98,11 +98,7 @@ function rebuild(batch: KafkaBatch): Uint8Array {
           },
         }),
   });
-  for (const record of given(batch)) {
-    const expected = builder.sizeAfter(record);
-    builder.append(record);
-    expect(builder.estimatedBytes).toBe(expected);
-  }
+  for (const record of given(batch)) builder.append(record);
   const view = new BatchView(builder.build(), 0);
   view.assignOffset(offset(batch.baseOffset), leaderEpoch(batch.leaderEpoch));
   if (batch.timestampType === 'append') view.setLogAppendTime(batch.maxTimestamp);

@@ -1,12 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { ByteWriter } from '../../../../src/base/codec/writer.ts';
-import { type NewRecord, recordBytes, writeRecord } from '../../../../src/core/records/record.ts';
+import { type NewRecord, writeRecord } from '../../../../src/core/records/record.ts';
 
 function written(record: NewRecord, offsetDelta: number, timestampDelta: number): number[] {
   const writer = new ByteWriter();
   const place = { offsetDelta, timestampDelta };
   writeRecord(writer, record, place);
-  expect(recordBytes(record, place)).toBe(writer.length);
   return [...writer.toBytes()];
 }
 

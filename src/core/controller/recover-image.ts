@@ -5,7 +5,7 @@ import { EPOCH_GAP, PRODUCER_ID_GAP } from '../metadata/recovery-gaps.ts';
 import { cancelOwedVotes } from '../metadata/repair.ts';
 import { fenceBrokers } from './brokers/fence-brokers.ts';
 import { ChangePlan, type ControllerFeatures } from './change-plan.ts';
-import { resignLeaderships } from './partitions/partition-changes.ts';
+import { renewPartition, resignLeaderships } from './partitions/partition-changes.ts';
 import { raise } from './raise.ts';
 import { repairSettings } from './repair/repair-config.ts';
 
@@ -40,14 +40,9 @@ export function recoverImage(
 function* skipNumbers({ topics, nextProducerId }: MetadataImage): Generator<MetadataRecord> {
   yield { type: 'producer-ids', nextProducerId: producerId(nextProducerId + PRODUCER_ID_GAP) };
   for (const { topicId, partitions } of topics.values()) {
-    for (const [index, { isr, eligible, leader, ...before }] of partitions.entries()) {
+    for (const [index, before] of partitions.entries()) {
       yield {
-        type: 'partition-change',
-        topicId,
-        index,
-        isr,
-        eligible,
-        leader,
+        ...renewPartition(topicId, index, before),
         leaderEpoch: leaderEpoch(before.leaderEpoch + EPOCH_GAP),
         partitionEpoch: before.partitionEpoch + EPOCH_GAP,
       };

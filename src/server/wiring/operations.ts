@@ -1,4 +1,4 @@
-import { askedBy } from '../../base/model/caller.ts';
+import { askedBy, type Caller } from '../../base/model/caller.ts';
 import { applyAccessFile } from '../../core/controller/access/access-file.ts';
 import { createRequestedAcls, deleteAcls } from '../../core/controller/access/acls.ts';
 import { alterQuotas } from '../../core/controller/access/quotas.ts';
@@ -17,6 +17,7 @@ import {
   removeNode,
   removeVoter,
 } from '../../core/controller/brokers/node-replacement.ts';
+import type { ChangePlan, DecisionContext } from '../../core/controller/change-plan.ts';
 import { changeIsr } from '../../core/controller/partitions/change-isr.ts';
 import {
   type ElectionRequest,
@@ -59,6 +60,62 @@ const always = (): boolean => true;
 const never = (): boolean => false;
 const ifOnlyChecked = (_: unknown, validateOnly = false): boolean => validateOnly;
 
+type Decide<Request, Result> = (
+  plan: ChangePlan,
+  request: Request,
+  context: DecisionContext,
+) => Result;
+
+/** A change that one plan decides, and that the caller may read back. */
+const planned = <Request, Result>(
+  isRepeatable: () => boolean,
+  decide: Decide<Request, Result>,
+): Operation<[Request], Result> => ({
+  isRepeatable,
+  isReadBack: true,
+  run: ({ controller }, request) =>
+    controller.plan(false, (plan, context) => decide(plan, request, context)),
+});
+
+/** Like `planned`, for a repeatable change whose response is empty. */
+const noted = <Request>(
+  decide: Decide<Request, void>,
+): Operation<[Request], Record<string, never>> => ({
+  isRepeatable: always,
+  isReadBack: true,
+  run: ({ controller }, request) =>
+    controller.plan(false, (plan, context) => decide(plan, request, context)).then(() => ({})),
+});
+
+/** A user's change of several topics, groups or brokers, which may also be only checked. */
+const checkable = <Request, Result>(
+  decide: Decide<Request, Result>,
+): Operation<[Request, boolean], Result> => ({
+  isRepeatable: ifOnlyChecked,
+  isReadBack: true,
+  run: ({ controller, caller }, request, validateOnly = false) =>
+    controller.plan(
+      validateOnly,
+      (plan, context) => decide(plan, request, context),
+      askedBy(caller),
+    ),
+});
+
+/** A user's change of a queue. Its request says whether it is only checked. */
+const queueChange = <Request extends { readonly validateOnly: boolean }, Result>(
+  decide: (plan: ChangePlan, request: Request, context: DecisionContext, caller: Caller) => Result,
+  what?: string,
+): Operation<[Request], Result> => ({
+  isRepeatable: always,
+  isReadBack: true,
+  run: ({ controller, caller }, request) =>
+    controller.plan(
+      request.validateOnly,
+      (plan, context) => decide(plan, request, context, caller),
+      askedBy(caller, what),
+    ),
+});
+
 /**
  * All operations of the controller. Each entry defines the local call, the forwarded call, and the
  * method of `varve.internal.v1.ControllerService`. A new operation needs an entry here, and an
@@ -83,53 +140,14 @@ export const operations: {
     run: ({ controller }, choices, kept) =>
       controller.plan(false, (plan) => deleteTopics(plan, choices, kept)),
   },
-  undeleteTopic: {
-    isRepeatable: never,
-    isReadBack: true,
-    run: ({ controller }, request) =>
-      controller.plan(false, (plan, context) => undeleteTopic(plan, request, context)),
-  },
-  purgeTopics: {
-    isRepeatable: never,
-    isReadBack: true,
-    run: ({ controller }, request) => controller.plan(false, (plan) => purgeTopics(plan, request)),
-  },
-  createPartitions: {
-    isRepeatable: ifOnlyChecked,
-    isReadBack: true,
-    run: ({ controller, caller }, more, validateOnly = false) =>
-      controller.plan(
-        validateOnly,
-        (plan, context) => createPartitions(plan, more, context),
-        askedBy(caller),
-      ),
-  },
-  alterTopicConfigs: {
-    isRepeatable: ifOnlyChecked,
-    isReadBack: true,
-    run: ({ controller, caller }, changes, validateOnly = false) =>
-      controller.plan(
-        validateOnly,
-        (plan, { configRules }) => alterTopicConfigs(plan, changes, configRules),
-        askedBy(caller),
-      ),
-  },
-  alterGroupConfigs: {
-    isRepeatable: ifOnlyChecked,
-    isReadBack: true,
-    run: ({ controller, caller }, changes, validateOnly = false) =>
-      controller.plan(
-        validateOnly,
-        (plan, context) => alterGroupConfigs(plan, changes, context),
-        askedBy(caller),
-      ),
-  },
-  alterBrokerConfigs: {
-    isRepeatable: ifOnlyChecked,
-    isReadBack: true,
-    run: ({ controller, caller }, changes, validateOnly = false) =>
-      controller.plan(validateOnly, (plan) => alterBrokerConfigs(plan, changes), askedBy(caller)),
-  },
+  undeleteTopic: planned(never, undeleteTopic),
+  purgeTopics: planned(never, purgeTopics),
+  createPartitions: checkable(createPartitions),
+  alterTopicConfigs: checkable((plan, changes, { configRules }) =>
+    alterTopicConfigs(plan, changes, configRules),
+  ),
+  alterGroupConfigs: checkable(alterGroupConfigs),
+  alterBrokerConfigs: checkable(alterBrokerConfigs),
   registerBroker: {
     isRepeatable: always,
     waitsForController: true,
@@ -220,37 +238,10 @@ export const operations: {
         askedBy(caller, 'an empty partition'),
       ),
   },
-  createQueue: {
-    isRepeatable: always,
-    isReadBack: true,
-    run: ({ controller, caller }, request) =>
-      controller.plan(
-        request.validateOnly,
-        (plan, context) => createQueue(plan, request, context, caller),
-        askedBy(caller, 'a queue'),
-      ),
-  },
-  alterQueue: {
-    isRepeatable: always,
-    isReadBack: true,
-    run: ({ controller, caller }, request) =>
-      controller.plan(
-        request.validateOnly,
-        (plan, context) => alterQueue(plan, request, context, caller),
-        askedBy(caller, 'a change of a queue'),
-      ),
-  },
-  resetQueue: {
-    isRepeatable: always,
-    isReadBack: true,
-    run: ({ controller, caller }, request) =>
-      controller.plan(request.validateOnly, (plan) => resetQueue(plan, request), askedBy(caller)),
-  },
-  deleteQueue: {
-    isRepeatable: never,
-    isReadBack: true,
-    run: ({ controller }, { name }) => controller.plan(false, (plan) => deleteQueue(plan, name)),
-  },
+  createQueue: queueChange(createQueue, 'a queue'),
+  alterQueue: queueChange(alterQueue, 'a change of a queue'),
+  resetQueue: queueChange(resetQueue),
+  deleteQueue: planned(never, (plan, { name }) => deleteQueue(plan, name)),
   changeShareGroup: {
     isRepeatable: always,
     isReadBack: true,
@@ -274,61 +265,24 @@ export const operations: {
         return {};
       }),
   },
-  noteGrowthEnds: {
-    isRepeatable: always,
-    isReadBack: true,
-    timeoutMs: 5_000,
-    run: ({ controller }, request) =>
-      controller.plan(false, (plan) => noteGrowthEnds(plan, request)).then(() => ({})),
-  },
-  changeTiers: {
-    isRepeatable: always,
-    isReadBack: true,
-    timeoutMs: 5_000,
-    run: ({ controller }, request) =>
-      controller.plan(false, (plan) => changeTiers(plan, request)).then(() => ({})),
-  },
+  noteGrowthEnds: { ...noted(noteGrowthEnds), timeoutMs: 5_000 },
+  changeTiers: { ...noted(changeTiers), timeoutMs: 5_000 },
   // A late repeat of these could undo a revocation, or the other way round.
-  createAcls: {
-    isRepeatable: never,
-    isReadBack: true,
-    run: ({ controller }, { acls }) =>
-      controller.plan(false, (plan, { config }) => ({
-        results: createRequestedAcls(plan, acls, config.access?.mode),
-      })),
-  },
-  deleteAcls: {
-    isRepeatable: never,
-    isReadBack: true,
-    run: ({ controller }, { filters }) =>
-      controller.plan(false, (plan) => ({ results: deleteAcls(plan, filters) })),
-  },
-  alterUsers: {
-    isRepeatable: never,
-    isReadBack: true,
-    run: ({ controller }, { changes }) =>
-      controller.plan(false, (plan) => ({ results: alterUsers(plan, changes) })),
-  },
+  createAcls: planned(never, (plan, { acls }, { config }) => ({
+    results: createRequestedAcls(plan, acls, config.access?.mode),
+  })),
+  deleteAcls: planned(never, (plan, { filters }) => ({ results: deleteAcls(plan, filters) })),
+  alterUsers: planned(never, (plan, { changes }) => ({ results: alterUsers(plan, changes) })),
   alterQuotas: {
     isRepeatable: ({ validateOnly }) => validateOnly,
     isReadBack: true,
     run: ({ controller }, { changes, validateOnly }) =>
       controller.plan(validateOnly, (plan) => ({ results: alterQuotas(plan, changes) })),
   },
-  noteBackup: {
-    isRepeatable: always,
-    isReadBack: true,
-    run: ({ controller }, request) =>
-      controller.plan(false, (plan) => noteBackup(plan, request)).then(() => ({})),
-  },
-  beginRestore: {
-    isRepeatable: always,
-    isReadBack: true,
-    run: ({ controller }, request) =>
-      controller.plan(false, (plan, context) => ({
-        topicId: beginRestore(plan, request, context),
-      })),
-  },
+  noteBackup: noted(noteBackup),
+  beginRestore: planned(always, (plan, request, context) => ({
+    topicId: beginRestore(plan, request, context),
+  })),
   restoreMetadata: {
     isRepeatable: never,
     isReadBack: true,
@@ -337,20 +291,10 @@ export const operations: {
         .plan(false, (plan) => restoreMetadata(plan, request), askedBy(caller, 'a restore'))
         .then(() => ({})),
   },
-  finishRestore: {
-    isRepeatable: always,
-    isReadBack: true,
-    run: ({ controller }, request) =>
-      controller.plan(false, (plan) => finishRestore(plan, request)).then(() => ({})),
-  },
-  changeStandby: {
-    isRepeatable: always,
-    isReadBack: true,
-    run: ({ controller }, request) =>
-      controller.plan(false, (plan, context) => ({
-        changed: changeStandby(plan, request, context),
-      })),
-  },
+  finishRestore: noted(finishRestore),
+  changeStandby: planned(always, (plan, request, context) => ({
+    changed: changeStandby(plan, request, context),
+  })),
   applyAccessFile: {
     isRepeatable: always,
     waitsForController: true,

@@ -2,22 +2,7 @@ import type { Caller } from '../../../base/model/caller.ts';
 import type { ProtocolError } from '../../../base/model/errors.ts';
 import type { BrokerEpoch, NodeId, ProducerId } from '../../../base/model/ids.ts';
 import type { AdminMethods } from '../../../base/rpc/api/services.ts';
-import type {
-  ApplyAccessFileRequest,
-  ApplyAccessFileResponse,
-  ChangeShareGroupRequest,
-  ChangeShareGroupResponse,
-  NoteGrowthEndsRequest,
-  NoteGrowthEndsResponse,
-  NoteSettledLettersRequest,
-  NoteSettledLettersResponse,
-  OfferSettingsRequest,
-  OfferSettingsResponse,
-} from '../../../base/rpc/generated/varve/internal/v1/controller.ts';
-import type {
-  ChangeTiersRequest,
-  ChangeTiersResponse,
-} from '../../../base/rpc/generated/varve/internal/v1/tier.ts';
+import type { ControllerService } from '../../../base/rpc/generated/varve/internal/v1/controller.ts';
 import type { BackupService } from '../../../base/rpc/generated/varve/v1/backup.ts';
 import type { Method } from '../../../base/rpc/method.ts';
 import type { HandOver } from '../../replication/tail-checks.ts';
@@ -54,11 +39,18 @@ export type AdminCall<Name extends keyof AdminMethods> = (
   caller: Caller,
 ) => Promise<Messages<Name>[1]>;
 
-/** Like `AdminCall`, but for `varve.v1.BackupService`. */
-type BackupCall<Name extends keyof BackupService> = (
-  request: Parameters<BackupService[Name]>[0],
+/** A method of a generated service, which also takes the caller. */
+type WithCaller<Call extends (request: never) => unknown> = (
+  request: Parameters<Call>[0],
   caller: Caller,
-) => ReturnType<BackupService[Name]>;
+) => ReturnType<Call>;
+
+/** Makes several changes, each with a result of its own, or only checks them. */
+type Changes<Change, Result> = (
+  changes: readonly Change[],
+  validateOnly: boolean,
+  caller: Caller,
+) => Promise<Result[]>;
 
 /**
  * The operations that brokers ask of the active controller, wherever it is. All reject with
@@ -70,11 +62,7 @@ type BackupCall<Name extends keyof BackupService> = (
  * stops the search for a controller, and the call rejects with its reason.
  */
 export interface ControllerApi extends QuorumApi {
-  createTopics(
-    topics: readonly NewTopic[],
-    validateOnly: boolean,
-    caller: Caller,
-  ): Promise<CreatedTopic[]>;
+  readonly createTopics: Changes<NewTopic, CreatedTopic>;
   /** @param kept undefined purges them at once */
   deleteTopics(
     choices: readonly TopicChoice[],
@@ -83,26 +71,10 @@ export interface ControllerApi extends QuorumApi {
   ): Promise<DeletedTopic[]>;
   readonly undeleteTopic: AdminCall<'undeleteTopic'>;
   readonly purgeTopics: AdminCall<'purgeTopics'>;
-  createPartitions(
-    topics: readonly NewPartitions[],
-    validateOnly: boolean,
-    caller: Caller,
-  ): Promise<ChangedTopic[]>;
-  alterTopicConfigs(
-    changes: readonly ConfigChanges[],
-    validateOnly: boolean,
-    caller: Caller,
-  ): Promise<ChangedTopic[]>;
-  alterGroupConfigs(
-    changes: readonly ConfigChanges[],
-    validateOnly: boolean,
-    caller: Caller,
-  ): Promise<ChangedTopic[]>;
-  alterBrokerConfigs(
-    changes: readonly ConfigChanges[],
-    validateOnly: boolean,
-    caller: Caller,
-  ): Promise<ChangedTopic[]>;
+  readonly createPartitions: Changes<NewPartitions, ChangedTopic>;
+  readonly alterTopicConfigs: Changes<ConfigChanges, ChangedTopic>;
+  readonly alterGroupConfigs: Changes<ConfigChanges, ChangedTopic>;
+  readonly alterBrokerConfigs: Changes<ConfigChanges, ChangedTopic>;
   /**
    * Registers a new incarnation of a broker and returns its broker epoch. The broker may append
    * only under this epoch. The same incarnation may repeat the request.
@@ -150,27 +122,21 @@ export interface ControllerApi extends QuorumApi {
   readonly alterQueue: AdminCall<'alterQueue'>;
   readonly resetQueue: AdminCall<'resetQueue'>;
   readonly deleteQueue: AdminCall<'deleteQueue'>;
-  changeShareGroup(
-    request: ChangeShareGroupRequest,
-    caller: Caller,
-  ): Promise<ChangeShareGroupResponse>;
-  noteSettledLetters(request: NoteSettledLettersRequest): Promise<NoteSettledLettersResponse>;
-  noteGrowthEnds(request: NoteGrowthEndsRequest): Promise<NoteGrowthEndsResponse>;
-  changeTiers(request: ChangeTiersRequest): Promise<ChangeTiersResponse>;
+  readonly changeShareGroup: WithCaller<ControllerService['changeShareGroup']>;
+  readonly noteSettledLetters: ControllerService['noteSettledLetters'];
+  readonly noteGrowthEnds: ControllerService['noteGrowthEnds'];
+  readonly changeTiers: ControllerService['changeTiers'];
   readonly createAcls: AdminCall<'createAcls'>;
   readonly deleteAcls: AdminCall<'deleteAcls'>;
   readonly alterUsers: AdminCall<'alterUsers'>;
   readonly alterQuotas: AdminCall<'alterQuotas'>;
-  readonly noteBackup: BackupCall<'noteBackup'>;
-  readonly beginRestore: BackupCall<'beginRestore'>;
-  readonly restoreMetadata: BackupCall<'restoreMetadata'>;
-  readonly finishRestore: BackupCall<'finishRestore'>;
-  readonly changeStandby: BackupCall<'changeStandby'>;
-  applyAccessFile(
-    request: ApplyAccessFileRequest,
-    caller: Caller,
-  ): Promise<ApplyAccessFileResponse>;
-  offerSettings(request: OfferSettingsRequest, caller: Caller): Promise<OfferSettingsResponse>;
+  readonly noteBackup: WithCaller<BackupService['noteBackup']>;
+  readonly beginRestore: WithCaller<BackupService['beginRestore']>;
+  readonly restoreMetadata: WithCaller<BackupService['restoreMetadata']>;
+  readonly finishRestore: WithCaller<BackupService['finishRestore']>;
+  readonly changeStandby: WithCaller<BackupService['changeStandby']>;
+  readonly applyAccessFile: WithCaller<ControllerService['applyAccessFile']>;
+  readonly offerSettings: WithCaller<ControllerService['offerSettings']>;
   /** Returns a position. An image that has reached it has all that was committed before. */
   currentPosition(signal?: AbortSignal): Promise<number>;
 }

@@ -5,7 +5,7 @@ import { isSpared } from '../../metadata/degraded-replicas.ts';
 import { isActive, type MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord, PartitionChangeRecord } from '../../metadata/metadata-records.ts';
 import type { IsrChange } from '../../replication/isr-changes.ts';
-import { changePartition } from './partition-changes.ts';
+import { changePartition, renewPartition } from './partition-changes.ts';
 
 /** The in-sync replicas that a leader wants for its partitions. */
 export interface IsrRequest {
@@ -77,16 +77,5 @@ function decide(
     if (staysOut(nodeId) && !isr.includes(nodeId)) return Errors.INELIGIBLE_REPLICA;
   }
   const changed = changePartition(image, topic, index, { isr: wanted, leader });
-  if (changed !== undefined) return changed;
-  const { eligible, leaderEpoch } = partition;
-  return {
-    type: 'partition-change',
-    topicId,
-    index,
-    isr,
-    eligible,
-    leader,
-    leaderEpoch,
-    partitionEpoch: partitionEpoch + 1,
-  };
+  return changed ?? renewPartition(topicId, index, partition);
 }

@@ -1,4 +1,9 @@
-import { type DamagedReplica, leaderEpoch, type NodeId } from '../../../base/model/ids.ts';
+import {
+  type DamagedReplica,
+  leaderEpoch,
+  type NodeId,
+  type TopicId,
+} from '../../../base/model/ids.ts';
 import {
   isActive,
   type MetadataImage,
@@ -91,6 +96,22 @@ export function changePartition(
     ...(wanted.isUnclean && { isUnclean: true }),
   };
 }
+
+/** The record that leaves a partition as it is, in the next partition epoch. */
+export const renewPartition = (
+  topicId: TopicId,
+  index: number,
+  { isr, eligible, leader, leaderEpoch, partitionEpoch }: PartitionImage,
+): PartitionChangeRecord => ({
+  type: 'partition-change',
+  topicId,
+  index,
+  isr,
+  eligible,
+  leader,
+  leaderEpoch,
+  partitionEpoch: partitionEpoch + 1,
+});
 
 /** A change that must happen, after the marks under which it is decided. */
 export function markAndChange(

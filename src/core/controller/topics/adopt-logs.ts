@@ -7,6 +7,7 @@ import {
 } from '../../../base/model/ids.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { renewPartition } from '../partitions/partition-changes.ts';
 
 /** What the logs of another cluster contain that the metadata must know. */
 export interface AdoptedLogs {
@@ -40,17 +41,7 @@ export function adoptLogs(
     const partition = image.topics.get(topicId)?.partitions[index];
     assert(partition !== undefined, 'a log that is adopted is of a partition that exists');
     if (leaderEpoch <= partition.leaderEpoch) continue;
-    const { isr, eligible, leader, partitionEpoch } = partition;
-    records.push({
-      type: 'partition-change',
-      topicId,
-      index,
-      isr,
-      eligible,
-      leader,
-      leaderEpoch,
-      partitionEpoch: partitionEpoch + 1,
-    });
+    records.push({ ...renewPartition(topicId, index, partition), leaderEpoch });
   }
   const next = (Math.floor(largestProducerId / PRODUCER_ID_BLOCK) + 1) * PRODUCER_ID_BLOCK;
   if (largestProducerId >= image.nextProducerId) {

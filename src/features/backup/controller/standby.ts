@@ -8,6 +8,7 @@ import type {
   StandbyStep,
 } from '../../../base/rpc/generated/varve/v1/backup.ts';
 import type { ChangePlan, DecisionContext } from '../../../core/controller/change-plan.ts';
+import { renewPartition } from '../../../core/controller/partitions/partition-changes.ts';
 import { recognizeKind } from '../../../core/controller/topics/assign-kinds.ts';
 import {
   alterTopicConfigs,
@@ -131,10 +132,8 @@ function updateTopic(
 
   // A recovery of the original's quorum skips as many leader epochs as a restore does.
   const raised = current().partitions.flatMap((partition, index) => {
-    const { isr, eligible, leader, leaderEpoch, partitionEpoch } = partition;
-    if (leaderEpoch >= firstEpoch) return [];
-    const epochs = { leaderEpoch: firstEpoch, partitionEpoch: partitionEpoch + 1 };
-    return { type: 'partition-change', topicId, index, isr, eligible, leader, ...epochs } as const;
+    if (partition.leaderEpoch >= firstEpoch) return [];
+    return { ...renewPartition(topicId, index, partition), leaderEpoch: firstEpoch };
   });
   orThrow(
     plan.add([...raised, { type: 'topic-restore', topicId, source, isRunning: true, origins }]),

@@ -18,13 +18,15 @@ import type { RequestMemory } from '../../../base/rpc/memory/request-memory.ts';
 import { EVICTED, type LogRead, type LogReadOutcome } from '../../log/read/read-types.ts';
 import { isCompacted } from '../../log/topic-config.ts';
 import type { OffsetWaiter } from '../../replication/offset-waiters.ts';
-import type { Isolation, Partition, PartitionOffsets } from '../../replication/partition.ts';
+import type { Isolation, Partition } from '../../replication/partition.ts';
 import type { PartitionClaim, PartitionLookup } from '../../replication/partition-lookup.ts';
 import { Announcements } from './announcements.ts';
 import { ColdReadPermits } from './cold-read-permits.ts';
+import type { FetchResult } from './fetch-once.ts';
 
 /** Records of one partition on their way to a reader, or why there are none. */
-export interface FetchedRecords {
+export interface FetchedRecords
+  extends Pick<FetchResult, 'error' | 'detail' | 'offsets' | 'batches' | 'bytes' | 'release'> {
   readonly topic: string;
   readonly partition: number;
   readonly correlationId: number;
@@ -32,15 +34,6 @@ export interface FetchedRecords {
   readonly fromOffset: number;
   /** Where the next read begins; missing on an error. */
   readonly nextOffset?: Offset;
-  readonly error: ProtocolError;
-  readonly detail: string;
-  /** Null on an error. */
-  readonly offsets: PartitionOffsets | null;
-  readonly batches: readonly Uint8Array[];
-  /** The size of all batches together. */
-  readonly bytes: number;
-  /** As in `LogRead`. */
-  readonly release?: (() => void) | undefined;
   /**
    * Set if records that the reader has read were lost: the offset at which other records replace
    * them.

@@ -2,6 +2,7 @@ import { ByteReader, CorruptError } from '../../../base/codec/reader.ts';
 import { ByteWriter } from '../../../base/codec/writer.ts';
 import type { ReceivedChunk } from '../../raft/effects.ts';
 import type { SnapshotMeta } from '../../raft/entry.ts';
+import type { CompleteSnapshot } from '../storage/raft-storage.ts';
 import { decodeSnapshot } from './snapshot-chunks.ts';
 
 /**
@@ -52,13 +53,6 @@ function framed(value: Uint8Array): Uint8Array {
   return out.toBytes();
 }
 
-/** A snapshot that has arrived completely. */
-interface Arrived {
-  readonly meta: SnapshotMeta;
-  readonly chunks: readonly Uint8Array[];
-  readonly records: readonly Uint8Array[];
-}
-
 /**
  * Collects the pieces of a snapshot in memory. On the disk they would be worth nothing, as the
  * leader sends the snapshot from its beginning after a restart.
@@ -66,7 +60,7 @@ interface Arrived {
 export class IncomingSnapshot {
   #pieces: Uint8Array[] = [];
   #bytes = 0;
-  #arrived: Arrived | null = null;
+  #arrived: CompleteSnapshot | null = null;
 
   /**
    * False if Raft must not get this piece: the snapshot is too large, or this is the last piece and
@@ -86,12 +80,12 @@ export class IncomingSnapshot {
   }
 
   /** The snapshot that the last accepted piece completes; `null` if it does not. */
-  get whole(): Arrived | null {
+  get whole(): CompleteSnapshot | null {
     return this.#arrived;
   }
 
   /** Raft has taken this piece. Returns the whole snapshot after the last one. */
-  add({ offset, bytes, isLast }: ReceivedChunk): Arrived | null {
+  add({ offset, bytes, isLast }: ReceivedChunk): CompleteSnapshot | null {
     const arrived = this.#arrived;
     if (offset === 0 || isLast) this.#clear();
     if (isLast) return arrived;
@@ -107,7 +101,7 @@ export class IncomingSnapshot {
   }
 }
 
-function parse(meta: SnapshotMeta, stream: Uint8Array): Arrived | null {
+function parse(meta: SnapshotMeta, stream: Uint8Array): CompleteSnapshot | null {
   try {
     const reader = new ByteReader(stream);
     const chunks: Uint8Array[] = [];

@@ -1,13 +1,9 @@
 import type { Entry, HardState } from '../../raft/entry.ts';
-import type { CompleteSnapshot, StorageBatch } from './raft-storage.ts';
+import type { StorageBatch } from './raft-storage.ts';
 
 /** A batch that Raft has asked for and that is not on the disk yet. */
-export interface WaitingWrite {
+export interface WaitingWrite extends StorageBatch {
   readonly sequence: number;
-  readonly hardState: HardState | null;
-  readonly truncateFrom: number | null;
-  readonly entries: readonly Entry[];
-  readonly snapshot: CompleteSnapshot | null;
 }
 
 /** Writes that become durable together. */

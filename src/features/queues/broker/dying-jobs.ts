@@ -7,22 +7,16 @@ import type { Partition } from '../../../core/replication/partition.ts';
 import { deadLetterOf } from '../rules/dead-letters.ts';
 import type { Job } from '../rules/job-chunks.ts';
 import { type Origin, originIdOf } from '../rules/origin.ts';
-import type { PartitionJobs } from '../rules/partition-jobs.ts';
-import type { ErasureGate } from './erasure-gate.ts';
-import type { JobRecords, Offer } from './job-records.ts';
+import type { Offer } from './job-records.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
-import type { ReaderEvents } from './reader-parts.ts';
+import type { ReaderEvents, ReaderParts } from './reader-parts.ts';
 
 const DEAD_LETTERS_AT_A_TIME = 1_000;
 const MIN_RETRY_MS = 1_000;
 
 /** The partition of a queue from which the jobs come. */
-interface Source extends ReaderEvents {
-  readonly jobs: PartitionJobs;
-  readonly records: JobRecords;
-  readonly gate: ErasureGate;
-}
+type Source = ReaderEvents & Pick<ReaderParts, 'jobs' | 'records' | 'gate'>;
 
 /** Copies the dying jobs of a partition to the dead letters. It never gives one up, and sends
  * erase markers back. */

@@ -1,19 +1,15 @@
 import { ApiError } from '../../../base/model/errors.ts';
 import type { Log } from '../../../core/log/log.ts';
 import { type Job, newJob } from '../rules/job-chunks.ts';
-import type { PartitionJobs } from '../rules/partition-jobs.ts';
-import type { ErasureGate } from './erasure-gate.ts';
-import { bytesOf, type JobRecords, type Offer } from './job-records.ts';
+import { bytesOf, type Offer } from './job-records.ts';
+import type { ReaderParts } from './reader-parts.ts';
 
 const MAX_COUNT = 1_000;
 /** One read may add as much again. */
 const MAX_BYTES = 512 * 1024;
 
-interface Source {
+interface Source extends Pick<ReaderParts, 'jobs' | 'records' | 'gate'> {
   readonly log: Log;
-  readonly jobs: PartitionJobs;
-  readonly records: JobRecords;
-  readonly gate: ErasureGate;
 }
 
 /**

@@ -1,17 +1,26 @@
 import { DamageError } from '../../base/object-store/store.ts';
-import type { BackupDeps } from './copies.ts';
+import type { Archive } from './archive.ts';
+import type { Cluster } from './cluster.ts';
 import { type Chunk, type ChunkFacts, type Entry, factsOf, inlineChunks } from './manifest.ts';
 import { isMergeable, merge, mergesOf, Packer, runsOf } from './packs.ts';
+import type { Transfer } from './transfer.ts';
+
+interface ChunkWriterDeps {
+  readonly archive: Archive;
+  readonly cluster: Cluster;
+  readonly transfer: Transfer;
+  warn(text: string): void;
+}
 
 /** Stores the chunks of one backup. A continuous backup packs small ones, and merges them later. */
 export class ChunkWriter {
-  readonly #deps: BackupDeps;
+  readonly #deps: ChunkWriterDeps;
   readonly #packer: Packer | undefined;
   readonly #beganMs: number;
   readonly #written = new WeakSet<Chunk>();
 
   /** @param everyMs the interval of a continuous backup */
-  constructor(deps: BackupDeps, everyMs: number | undefined) {
+  constructor(deps: ChunkWriterDeps, everyMs: number | undefined) {
     const { clock, random } = deps.cluster.env;
     this.#deps = deps;
     this.#beganMs = clock.wallMs();

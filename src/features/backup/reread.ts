@@ -1,7 +1,7 @@
 import { forEachLimited } from '../../base/env/concurrency.ts';
 import { DamageError, orDamage } from '../../base/object-store/store.ts';
 import type { Archive } from './archive.ts';
-import type { BackupDeps } from './copies.ts';
+import type { Cluster } from './cluster.ts';
 import type { BadFile } from './file-walk.ts';
 import { bytesOf, type Chunk, chunkName, type EntryLists, type Manifest } from './manifest.ts';
 import { AT_A_TIME, Transfer } from './transfer.ts';
@@ -12,7 +12,11 @@ const MOST_BYTES = 4096 * MIB;
 /** A request takes about as long as so many bytes. */
 const REQUEST_BYTES = MIB / 4;
 
-type Deps = Omit<BackupDeps, 'warn'>;
+interface Deps {
+  readonly archive: Archive;
+  readonly cluster: Cluster;
+  readonly transfer: Transfer;
+}
 
 type Place = Manifest['rereadTo'];
 

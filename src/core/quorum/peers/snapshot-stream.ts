@@ -2,7 +2,6 @@ import { ByteReader, CorruptError } from '../../../base/codec/reader.ts';
 import { ByteWriter } from '../../../base/codec/writer.ts';
 import type { ReceivedChunk } from '../../raft/effects.ts';
 import type { SnapshotMeta } from '../../raft/entry.ts';
-import type { CompleteSnapshot } from '../storage/raft-storage.ts';
 import { decodeSnapshot } from './snapshot-chunks.ts';
 
 /**
@@ -51,6 +50,13 @@ function framed(value: Uint8Array): Uint8Array {
   out.uint32(value.length);
   out.bytes(value);
   return out.toBytes();
+}
+
+/** A snapshot with all its chunks, and the records in them. */
+export interface CompleteSnapshot {
+  readonly meta: SnapshotMeta;
+  readonly chunks: readonly Uint8Array[];
+  readonly records: readonly Uint8Array[];
 }
 
 /**

@@ -4,18 +4,16 @@ import { type LeaderEpoch, leaderEpoch } from '../../../base/model/ids.ts';
 import { type Configuration, sameMember } from '../../raft/configuration.ts';
 import type { Entry, HardState, Position, SnapshotMeta, StoredState } from '../../raft/entry.ts';
 import { encodeSnapshot, lastIndexOfChunk } from '../peers/snapshot-chunks.ts';
-import { type StreamPiece, sliceOfStream } from '../peers/snapshot-stream.ts';
+import {
+  type CompleteSnapshot,
+  type StreamPiece,
+  sliceOfStream,
+} from '../peers/snapshot-stream.ts';
 import type { LinkedEntry } from '../quorum-entry.ts';
 import { DamagedMetadataError } from './damaged-metadata-error.ts';
 import { INITIAL_HARD_STATE, type StoredHardState } from './hard-state.ts';
 import { HardStateFile } from './hard-state-file.ts';
 import { type LoadedMetadata, MetadataStore, type StoreChange } from './metadata-store.ts';
-
-export interface CompleteSnapshot {
-  readonly meta: SnapshotMeta;
-  readonly chunks: readonly Uint8Array[];
-  readonly records: readonly Uint8Array[];
-}
 
 /**
  * Changes that become durable together, in this order: hard state, truncation, entries. A snapshot

@@ -4,8 +4,10 @@ import type { QueueFilter } from '../../../base/model/queue-filter.ts';
 import { MAX_HEADERS } from '../../../base/rpc/api/message-limits.ts';
 import type { Partition } from '../../../core/replication/partition.ts';
 import { type HeaderRecord, NewestTicks, type Tick, tickOf } from '../rules/newest-ticks.ts';
+import type { PartitionJobs } from '../rules/partition-jobs.ts';
+import type { JobRecords } from './job-records.ts';
+import type { JobSelector } from './job-selector.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
-import type { ReaderParts } from './reader-parts.ts';
 
 /** A scan counts as complete for so long, as it would never catch up with a busy log. */
 const VALID_MS = 250;
@@ -14,7 +16,11 @@ const RECORDS_PER_TURN = 2_000;
 /** After `scanning` the queue is woken. */
 export type TickVerdict = 'run' | 'missed' | 'scanning';
 
-type Source = Pick<ReaderParts, 'jobs' | 'records' | 'selector'>;
+interface Source {
+  readonly jobs: PartitionJobs;
+  readonly records: JobRecords;
+  readonly selector: JobSelector;
+}
 
 /** Reads ahead of a tick with `missed: 'latest'`, to find out whether a newer one waits. */
 export class TickScan {

@@ -62,10 +62,10 @@ export const fromNewTopic = (topic: messages.NewTopic): NewTopic => ({
   ...(topic.force && { force: true }),
 });
 
-export const toCreatedTopic = ({ error, ...topic }: CreatedTopic): messages.CreatedTopic => ({
-  ...topic,
-  error: toError(error),
-});
+/** The message for a created, changed or deleted topic. */
+export const toTopicResult = <Topic extends ChangedTopic>(
+  topic: Topic,
+): Omit<Topic, 'error'> & messages.ChangedTopic => ({ ...topic, error: toError(topic.error) });
 
 export const fromCreatedTopic = (topic: messages.CreatedTopic): CreatedTopic => ({
   name: topic.name,
@@ -87,22 +87,12 @@ export function fromTopicChoice(choice: messages.TopicChoice): TopicChoice {
   return name === undefined ? { topicId, ...rest } : { name, topicId, ...rest };
 }
 
-export const toDeletedTopic = ({ error, ...topic }: DeletedTopic): messages.DeletedTopic => ({
-  ...topic,
-  error: toError(error),
-});
-
 export const fromDeletedTopic = (topic: messages.DeletedTopic): DeletedTopic => ({
   name: topic.name,
   ...errorOf(topic),
   ...topicIdIn(topic),
   ...(topic.purgeAtMs === undefined ? {} : { purgeAtMs: topic.purgeAtMs }),
   ...(topic.snapshots === undefined ? {} : { snapshots: topic.snapshots }),
-});
-
-export const toChangedTopic = ({ name, error }: ChangedTopic): messages.ChangedTopic => ({
-  name,
-  error: toError(error),
 });
 
 export const fromChangedTopic = (topic: messages.ChangedTopic): ChangedTopic => ({

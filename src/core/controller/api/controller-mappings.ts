@@ -47,25 +47,25 @@ const node: Mapping<[NodeId], { readonly nodeId: number }> = {
 const ofNode = { request: node, response: nothing };
 const configChanges = {
   request: checked(codecs.toConfigChanges, codecs.fromConfigChanges),
-  response: topics(codecs.toChangedTopic, codecs.fromChangedTopic),
+  response: topics(codecs.toTopicResult, codecs.fromChangedTopic),
 };
 
 /** How these operations travel. Nodes of 0.5.0 read and write the same messages. */
 export const mappings: Mappings = {
   createTopics: {
     request: checked(codecs.toNewTopic, codecs.fromNewTopic),
-    response: topics(codecs.toCreatedTopic, codecs.fromCreatedTopic),
+    response: topics(codecs.toTopicResult, codecs.fromCreatedTopic),
   },
   deleteTopics: {
     request: {
       to: ([choices, kept]) => ({ topics: choices, kept }),
       from: (request) => [request.topics.map(codecs.fromTopicChoice), request.kept],
     },
-    response: topics(codecs.toDeletedTopic, codecs.fromDeletedTopic),
+    response: topics(codecs.toTopicResult, codecs.fromDeletedTopic),
   },
   createPartitions: {
     request: checked(codecs.toNewPartitions, codecs.fromNewPartitions),
-    response: topics(codecs.toChangedTopic, codecs.fromChangedTopic),
+    response: topics(codecs.toTopicResult, codecs.fromChangedTopic),
   },
   alterTopicConfigs: configChanges,
   alterGroupConfigs: configChanges,

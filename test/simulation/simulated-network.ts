@@ -1,7 +1,6 @@
 import type { Timer, Timers } from '../../src/base/env/ports.ts';
 import { Errors } from '../../src/base/model/errors.ts';
 import { CALLER_GONE, rpcStatusOfError } from '../../src/base/rpc/error-message.ts';
-import { InProcessTransport } from '../../src/base/rpc/in-process/in-process-transport.ts';
 import {
   type CallContext,
   type Channel,
@@ -14,6 +13,7 @@ import {
   type StreamEvents,
   type Transport,
 } from '../../src/base/rpc/transport.ts';
+import { InProcessTransport } from '../support/in-process-transport.ts';
 import type { Incarnation } from './env/incarnation.ts';
 import type { Scheduler } from './env/scheduler.ts';
 import type { SimulatedRandom } from './env/simulated-random.ts';

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { servedApis } from '../../src/api/kafka/api-table.ts';
 import type { VersionRange } from '../../src/api/kafka/versions.ts';
-import { withTable } from '../../src/base/config/document-settings.ts';
 import { root } from './source-files.ts';
+import { withTable } from './with-table.ts';
 
 const PAGE = 'src/manual/reference/kafka.md';
 

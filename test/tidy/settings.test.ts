@@ -1,13 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { expect, test } from 'vitest';
-import { documentSettings, withTable } from '../../src/base/config/document-settings.ts';
+import { documentSettings } from '../../src/base/config/document-settings.ts';
 import type { AnySettingGroup } from '../../src/base/config/parse-settings.ts';
 import { inertTopicSettings } from '../../src/core/log/inert-settings.ts';
 import { topicLogSettings } from '../../src/core/log/topic-config.ts';
 import { allSettings } from '../../src/server/all-settings.ts';
 import { tuningSettings } from './reference/secondary.ts';
 import { filesUnder, root } from './source-files.ts';
+import { withTable } from './with-table.ts';
 
 /** Every exported group of settings of `src/`, by the name of its constant. */
 async function settingGroups(): Promise<Map<string, AnySettingGroup>> {

@@ -1,12 +1,12 @@
 import type { Env } from '../../../src/base/env/ports.ts';
 import { produceMethod } from '../../../src/base/rpc/api/log-service.ts';
 import { adminMethods } from '../../../src/base/rpc/api/services.ts';
-import { InProcessTransport } from '../../../src/base/rpc/in-process/in-process-transport.ts';
 import { call, type Method, openStream } from '../../../src/base/rpc/method.ts';
 import type { Channel, RpcStatus } from '../../../src/base/rpc/transport.ts';
 import { noMetrics } from '../../../src/base/telemetry/no-metrics.ts';
 import { Server } from '../../../src/server/server.ts';
 import { type SimulatedMachine, simulatedEnv } from '../../simulation/env/simulated-env.ts';
+import { InProcessTransport } from '../../support/in-process-transport.ts';
 import { type LogLine, recordingLogger } from '../../support/recording-logger.ts';
 import { makeBatch } from '../core/log/log-world.ts';
 

@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 import { memoryEnv } from '../../../src/base/env/memory-env.ts';
 import type { Env } from '../../../src/base/env/ports.ts';
 import { adminMethods } from '../../../src/base/rpc/api/services.ts';
-import { InProcessTransport } from '../../../src/base/rpc/in-process/in-process-transport.ts';
 import { silentLogger } from '../../../src/base/telemetry/logger.ts';
 import { noMetrics } from '../../../src/base/telemetry/no-metrics.ts';
 import { Server } from '../../../src/server/server.ts';
+import { InProcessTransport } from '../../support/in-process-transport.ts';
 import { freePort } from '../../support/ports.ts';
 import { ServerWorld } from './server-world.ts';
 

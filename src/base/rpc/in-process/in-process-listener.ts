@@ -9,7 +9,7 @@ export interface OpenCall {
   fail(status: RpcStatus): void;
 }
 
-/** The listener at one address of an `InProcessTransport`. */
+/** A listener without a socket, which an `InProcessChannel` calls. */
 export class InProcessListener implements Listener {
   readonly address: string;
   readonly service: ServerHandlers;

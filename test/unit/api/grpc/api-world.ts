@@ -12,7 +12,6 @@ import type {
   ProduceRequest,
   ProduceResponse,
 } from '../../../../src/base/rpc/generated/varve/v1/log.codec.ts';
-import { InProcessTransport } from '../../../../src/base/rpc/in-process/in-process-transport.ts';
 import {
   call,
   type Method,
@@ -21,6 +20,7 @@ import {
   type TypedStreamEvents,
 } from '../../../../src/base/rpc/method.ts';
 import type { Channel, Listener, RpcStatus } from '../../../../src/base/rpc/transport.ts';
+import { InProcessTransport } from '../../../support/in-process-transport.ts';
 import { roomyListener } from '../../../support/listen-options.ts';
 import { BrokerWorld } from '../../core/broker/broker-world.ts';
 

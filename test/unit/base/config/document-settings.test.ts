@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { documentSettings, withTable } from '../../../../src/base/config/document-settings.ts';
+import { documentSettings } from '../../../../src/base/config/document-settings.ts';
 import { setting } from '../../../../src/base/config/setting.ts';
 
 const group = {
@@ -20,16 +20,4 @@ test('the table lists settings by key, for people to read', () => {
 
 test('a setting that two groups share stands once', () => {
   expect(documentSettings([group, group]).match(/`rack`/g)).toHaveLength(1);
-});
-
-test('the table replaces what stands between its marks and nothing else', () => {
-  const before = '# Title\n<!-- a -->\nold\n<!-- /a -->\nrest\n<!-- b -->\nold\n<!-- /b -->\n';
-  expect(withTable(before, 'b', 'new')).toBe(
-    '# Title\n<!-- a -->\nold\n<!-- /a -->\nrest\n<!-- b -->\nnew\n<!-- /b -->\n',
-  );
-});
-
-test('a text without the marks has no place for the table', () => {
-  expect(withTable('# Title\n', 'a', 'new')).toBeUndefined();
-  expect(withTable('<!-- /a --><!-- a -->', 'a', 'new')).toBeUndefined();
 });

@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest';
 import { CorruptError } from '../../../../src/base/codec/reader.ts';
 import { NodeTimers } from '../../../../src/base/env/node-timers.ts';
 import { Errors } from '../../../../src/base/model/errors.ts';
-import { InProcessTransport } from '../../../../src/base/rpc/in-process/in-process-transport.ts';
 import {
   call,
   HandlerTable,
@@ -11,6 +10,7 @@ import {
   type TypedStream,
 } from '../../../../src/base/rpc/method.ts';
 import { RpcCode, type RpcError, type RpcStatus } from '../../../../src/base/rpc/transport.ts';
+import { InProcessTransport } from '../../../support/in-process-transport.ts';
 import { bytes, connectOptions, listenOptions, until } from './transport-world.ts';
 
 /** Numbers of one byte; 255 is not a number, and 254 breaks the decoder. */

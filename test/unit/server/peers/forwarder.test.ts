@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { ApiError, Errors } from '../../../../src/base/model/errors.ts';
-import { InProcessTransport } from '../../../../src/base/rpc/in-process/in-process-transport.ts';
 import { HandlerTable } from '../../../../src/base/rpc/method.ts';
 import { type MessageStream, RpcCode, type RpcStatus } from '../../../../src/base/rpc/transport.ts';
 import { silentLogger as logger } from '../../../../src/base/telemetry/logger.ts';
 import { Forwarder } from '../../../../src/server/peers/forwarder.ts';
 import { NodeRoutes } from '../../../../src/server/peers/node-routes.ts';
+import { InProcessTransport } from '../../../support/in-process-transport.ts';
 import { memoryOf } from '../../../support/listen-options.ts';
 import { ServerCluster } from '../../../support/server-cluster.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { NodeTimers } from '../../../../../src/base/env/node-timers.ts';
-import { InProcessTransport } from '../../../../../src/base/rpc/in-process/in-process-transport.ts';
+import { InProcessTransport } from '../../../../support/in-process-transport.ts';
 import { callContract } from '../call-contract.ts';
 import { streamContract } from '../stream-contract.ts';
 import { handlers, listenOptions } from '../transport-world.ts';

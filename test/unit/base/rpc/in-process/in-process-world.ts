@@ -1,5 +1,5 @@
 import type { Timer, Timers } from '../../../../../src/base/env/ports.ts';
-import { InProcessTransport } from '../../../../../src/base/rpc/in-process/in-process-transport.ts';
+import { InProcessTransport } from '../../../../support/in-process-transport.ts';
 import { handlers, listenOptions, type ServerSide } from '../transport-world.ts';
 
 /** Turns that happen when the test says so. */

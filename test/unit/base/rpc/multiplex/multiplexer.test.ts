@@ -3,9 +3,9 @@ import { nodeEnv } from '../../../../../src/base/env/node-env.ts';
 import { Errors } from '../../../../../src/base/model/errors.ts';
 import { rpcStatusOfError } from '../../../../../src/base/rpc/error-message.ts';
 import { GrpcTransport } from '../../../../../src/base/rpc/grpc/grpc-transport.ts';
-import { InProcessTransport } from '../../../../../src/base/rpc/in-process/in-process-transport.ts';
 import { demultiplex, Multiplexer } from '../../../../../src/base/rpc/multiplex/multiplexer.ts';
 import { RpcCode } from '../../../../../src/base/rpc/transport.ts';
+import { InProcessTransport } from '../../../../support/in-process-transport.ts';
 import { streamContract } from '../stream-contract.ts';
 import {
   bytes,

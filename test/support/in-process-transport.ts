@@ -1,6 +1,8 @@
-import type { Timers } from '../../env/ports.ts';
-import { formatAddress, parseAddress } from '../address.ts';
-import { CallMultiplexer } from '../multiplex/call-multiplexer.ts';
+import type { Timers } from '../../src/base/env/ports.ts';
+import { formatAddress, parseAddress } from '../../src/base/rpc/address.ts';
+import { InProcessChannel } from '../../src/base/rpc/in-process/in-process-channel.ts';
+import { InProcessListener } from '../../src/base/rpc/in-process/in-process-listener.ts';
+import { CallMultiplexer } from '../../src/base/rpc/multiplex/call-multiplexer.ts';
 import {
   type Channel,
   type ConnectOptions,
@@ -9,9 +11,7 @@ import {
   RpcError,
   type ServerHandlers,
   type Transport,
-} from '../transport.ts';
-import { InProcessChannel } from './in-process-channel.ts';
-import { InProcessListener } from './in-process-listener.ts';
+} from '../../src/base/rpc/transport.ts';
 
 export interface InProcessTransportSettings {
   /** As in `GrpcTransportSettings`. */
@@ -21,11 +21,10 @@ export interface InProcessTransportSettings {
 const FIRST_FREE_PORT = 49_152;
 
 /**
- * The `Transport` without sockets: a small network of its own, for tests and for a broker inside
- * the application that uses it. Only channels of the same instance reach its listeners, and only by
- * the exact address. Everything arrives in order and in a later turn of the event loop, so it is
- * deterministic under simulated timers. Messages are handed over, not copied. There is no TLS,
- * health or reflection, and no limit on the number of streams.
+ * The `Transport` without sockets: a small network of its own, in which only channels of the same
+ * instance reach its listeners, and only by the exact address. Everything arrives in order and in a
+ * later turn of the event loop, so it is deterministic under simulated timers. Messages are handed
+ * over, not copied. There is no TLS, health or reflection, and no limit on the number of streams.
  */
 export class InProcessTransport implements Transport {
   readonly #settings: InProcessTransportSettings;

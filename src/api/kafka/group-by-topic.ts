@@ -2,11 +2,6 @@
 export function groupByTopic<T extends { readonly topic: string }>(
   partitions: readonly T[],
 ): { readonly name: string; readonly partitions: readonly T[] }[] {
-  const topics = new Map<string, T[]>();
-  for (const partition of partitions) {
-    const ofTopic = topics.get(partition.topic);
-    if (ofTopic === undefined) topics.set(partition.topic, [partition]);
-    else ofTopic.push(partition);
-  }
+  const topics = Map.groupBy(partitions, ({ topic }) => topic);
   return [...topics].map(([name, ofTopic]) => ({ name, partitions: ofTopic }));
 }

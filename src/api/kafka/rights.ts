@@ -15,14 +15,3 @@ export function authorizedOperations(broker: UseCases, resource: Resource, name?
     .filter((operation) => allowed.includes(operation))
     .reduce((bits, operation) => bits | (1 << operationCode(operation)), 0);
 }
-
-/**
- * For a part of a response that is left out without the right. That is not a denial, so the audit
- * log does not get it.
- */
-export const may = (
-  broker: UseCases,
-  operation: Operation,
-  resource: Resource,
-  name: string,
-): boolean => broker.may(operation, resource, name);

@@ -3,6 +3,7 @@ import type { TopicId } from '../../base/model/ids.ts';
 import type { Refusal } from '../../base/model/refusal.ts';
 import type { PartitionView, TopicView } from '../../core/broker/use-cases/topics.ts';
 import { checkTopicName } from '../../core/controller/topics/topic-name.ts';
+import type { AssignedTopic } from '../../core/group/share-members.ts';
 import type { UseCases } from '../broker-api.ts';
 import { orRefusal } from './kafka-errors.ts';
 import type { RequestContext } from './request-context.ts';
@@ -77,3 +78,14 @@ export function describePartition(
 /** The ids of the brokers that the client can reach. */
 export const reachableNodes = ({ endpoints }: RequestContext): ReadonlySet<number> =>
   new Set(endpoints().map(({ nodeId }) => nodeId));
+
+/** The assignment of a member of a share group, as messages list it. */
+export const assignedPartitions = (
+  assignment: readonly AssignedTopic[],
+): { topicPartitions: { topicId: Uint8Array; topicName: string; partitions: number[] }[] } => ({
+  topicPartitions: assignment.map(({ topicId, name, partitionCount }) => ({
+    topicId: idBytes(topicId),
+    topicName: name,
+    partitions: Array.from({ length: partitionCount }, (_, index) => index),
+  })),
+});

@@ -17,7 +17,6 @@ import {
 } from '../fields.ts';
 import { codeOf, errorFields, orRefusal } from '../kafka-errors.ts';
 import type { RequestContext } from '../request-context.ts';
-import { may } from '../rights.ts';
 import { changeTopics } from '../topic-changes.ts';
 import { idBytes } from '../topics.ts';
 import { INT32, NO_UUID } from '../wire-types.ts';
@@ -111,7 +110,7 @@ function responseOf(topic: CreatedTopic, { broker }: RequestContext): TopicRespo
     };
   }
   const created = { ...nothing, name, topicId: topicId === undefined ? NO_UUID : idBytes(topicId) };
-  if (!may(broker, 'DescribeConfigs', 'topic', name))
+  if (!broker.may('DescribeConfigs', 'topic', name))
     return { ...created, topicConfigErrorCode: Errors.TOPIC_AUTHORIZATION_FAILED.code };
   const made =
     topicId === undefined

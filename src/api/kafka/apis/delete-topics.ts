@@ -5,7 +5,6 @@ import type { UseCases } from '../../broker-api.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, int16, int32, type MessageOf, string, uuid } from '../fields.ts';
 import { errorFields } from '../kafka-errors.ts';
-import { may } from '../rights.ts';
 import { changeTopics } from '../topic-changes.ts';
 import { idBytes, idText, isTopicId, topicNamed } from '../topics.ts';
 import { NO_UUID, STRING } from '../wire-types.ts';
@@ -49,7 +48,7 @@ function choiceOf({ name, topicId }: Named): TopicChoice {
 const isMissing = (name: string, refusal: Refusal | undefined, broker: UseCases): boolean =>
   refusal?.error === Errors.TOPIC_AUTHORIZATION_FAILED &&
   name !== '' &&
-  may(broker, 'Describe', 'topic', name) &&
+  broker.may('Describe', 'topic', name) &&
   topicNamed(broker, name) === undefined;
 
 /** Deletes topics, by name or by id. */

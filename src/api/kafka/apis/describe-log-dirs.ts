@@ -2,6 +2,7 @@ import { Errors } from '../../../base/model/errors.ts';
 import type { PartitionSize } from '../../../core/broker/replicas/describe-logs.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, int16, int32, int64, type MessageOf, string } from '../fields.ts';
+import { groupByTopic } from '../group-by-topic.ts';
 import { codeOf, outcomeOf } from '../kafka-errors.ts';
 import { INT32 } from '../wire-types.ts';
 
@@ -69,8 +70,7 @@ function wantedOf(topics: Topics): (partition: PartitionSize) => boolean {
 }
 
 function byTopic(partitions: readonly PartitionSize[]) {
-  const sorted = Map.groupBy(partitions, ({ topic }) => topic);
-  return [...sorted].map(([name, ofTopic]) => ({
+  return groupByTopic(partitions).map(({ name, partitions: ofTopic }) => ({
     name,
     partitions: ofTopic.map(({ partition, sizeInBytes }) => ({
       partitionIndex: partition,

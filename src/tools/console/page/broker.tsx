@@ -71,7 +71,7 @@ export function BrokerPage({
 }
 
 const replicaColumns: readonly Column<ReplicaRow>[] = [
-  topicColumn,
+  topicColumn('partitions'),
   ...partitionColumns,
   wide(numbers('Size here', (row) => row.bytes, size)),
   partitionMenu,

@@ -122,7 +122,7 @@ const brokerColumns: readonly Column<BrokerRow>[] = [
 ];
 
 const troubledColumns: readonly Column<PartitionState>[] = [
-  topicColumn,
+  topicColumn('partitions'),
   ...partitionColumns,
   partitionMenu,
 ];

@@ -28,12 +28,13 @@ export const usageStats = (usage: Usage): Record<string, string> => ({
   Rate: atLeast(rate(usage.rate), usage),
 });
 
-export const topicColumn: Column<PartitionState> = {
+/** Leads to the topic's page, at this tab. */
+export const topicColumn = (tab = ''): Column<{ readonly topic: string }> => ({
   name: 'Topic',
   kind: 'name',
   value: (row) => row.topic,
-  cell: (row) => <TopicLink name={row.topic} tab="partitions" />,
-};
+  cell: (row) => <TopicLink name={row.topic} tab={tab} />,
+});
 
 export const healthColumn: Column<Pick<PartitionState, 'problem'>> = {
   name: 'Status',

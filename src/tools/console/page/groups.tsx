@@ -3,16 +3,8 @@ import type { GroupMember, GroupPartition } from '../../../client/api/admin-grou
 import type { GroupRow, GroupView } from '../api.ts';
 import { ActionButton, ActionMenu } from './actions.tsx';
 import { Chart } from './chart.tsx';
-import {
-  Badge,
-  Card,
-  Missing,
-  OffsetLink,
-  Stats,
-  Title,
-  TopicLink,
-  Warnings,
-} from './components.tsx';
+import { topicColumn } from './columns.tsx';
+import { Badge, Card, Missing, OffsetLink, Stats, Title, Warnings } from './components.tsx';
 import { Show, useCall } from './data.tsx';
 import { EventTable } from './events.tsx';
 import { atLeast, count, someOf, timeInSeconds, UNKNOWN } from './format.ts';
@@ -89,12 +81,7 @@ const memberColumns: readonly Column<GroupMember>[] = [
 ];
 
 const offsetColumns: readonly Column<GroupPartition>[] = [
-  {
-    name: 'Topic',
-    kind: 'name',
-    value: (row) => row.topic,
-    cell: (row) => <TopicLink name={row.topic} />,
-  },
+  topicColumn(),
   { name: 'Partition', value: (row) => row.partition },
   wide({
     name: 'Member',

@@ -98,15 +98,17 @@ function jobColumns(
   return [id, ...record, ...(state === 'retrying' ? failures : [sent]), due, menu];
 }
 
+export const keyColumn: Column<{ readonly key: Payload | null }> = wide({
+  name: 'Key',
+  kind: 'excerpt',
+  cell: (row) => <Excerpt payload={row.key} absent="no key" />,
+});
+
 /** The key, and the value, which opens the whole record. */
 export const recordColumns = <Row extends { key: Payload | null; value: Payload | null }>(
   open: (row: Row) => void,
 ): Column<Row>[] => [
-  wide({
-    name: 'Key',
-    kind: 'excerpt',
-    cell: (row) => <Excerpt payload={row.key} absent="no key" />,
-  }),
+  keyColumn,
   {
     name: 'Value',
     kind: 'job',

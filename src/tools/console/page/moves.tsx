@@ -23,7 +23,7 @@ export const rebalance: Action = {
 };
 
 const columns: readonly Column<PartitionState & Progress>[] = [
-  topicColumn,
+  topicColumn('partitions'),
   ...partitionColumns,
   { name: 'Begun', value: (row) => (row.isMovingAutomatically ? 'automatically' : 'on request') },
   {

@@ -4,6 +4,7 @@ import type { KeyBacklog, QueueDescription } from '../../../client/api/admin-que
 import { settingTexts } from '../../operations/queue-settings.ts';
 import { deadOf, isHeldUp } from '../views/obstacles.ts';
 import { ActionButton } from './actions.tsx';
+import { topicColumn } from './columns.tsx';
 import { Card, OffsetLink, Stats, Tabs, Title, TopicLink, Warnings } from './components.tsx';
 import { refreshViews, Show, useCall } from './data.tsx';
 import { DeadLetters } from './dead-letters.tsx';
@@ -114,12 +115,7 @@ const backlogColumns: readonly Column<KeyBacklog>[] = [
 ];
 
 const partitionColumns: readonly Column<QueueDescription['partitions'][number]>[] = [
-  {
-    name: 'Topic',
-    kind: 'name',
-    value: (row) => row.topic,
-    cell: (row) => <TopicLink name={row.topic} />,
-  },
+  topicColumn(),
   { name: 'Partition', value: (row) => row.partition },
   wide({
     ...numbers('Finished before', (row) => row.startOffset),

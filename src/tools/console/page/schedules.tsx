@@ -7,6 +7,7 @@ import { PagedTable, useCursors } from './cursor-pages.tsx';
 import { Show, useCall } from './data.tsx';
 import { size, timeInSeconds } from './format.ts';
 import { direct } from './forms.tsx';
+import { keyColumn } from './jobs.tsx';
 import { Excerpt } from './message.tsx';
 import { type Column, numbers, wide } from './table.tsx';
 
@@ -15,11 +16,7 @@ const columns: readonly Column<ScheduleRow>[] = [
   { name: 'Due', value: (row) => row.dueMs, cell: (row) => timeInSeconds(row.dueMs) },
   wide({ name: 'Repeats', cell: (row) => row.rule ?? <i>no</i> }),
   wide(numbers('Partition', (row) => row.partition)),
-  wide({
-    name: 'Key',
-    kind: 'excerpt',
-    cell: (row) => <Excerpt payload={row.key} absent="no key" />,
-  }),
+  keyColumn,
   wide({
     name: 'Value',
     kind: 'excerpt',

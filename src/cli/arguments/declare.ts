@@ -1,10 +1,12 @@
 import { type Command, type CommandUnknownOpts, Option, type OptionValues } from 'commander';
+import type { Admin } from '../../client/main.ts';
 import {
   BROKERS_VARIABLE,
   type ConnectionOptions,
   DEFAULT_BROKERS,
 } from '../cluster/connection.ts';
-import type { AdminOptions } from '../cluster/with-admin.ts';
+import { type AdminOptions, type CommandResult, withAdmin } from '../cluster/with-admin.ts';
+import type { CommandContext } from '../command-context.ts';
 import type { LineFormat } from '../output/record-lines.ts';
 import { brokerList, someText } from './option-values.ts';
 
@@ -48,6 +50,25 @@ export function addAdminOptions<Args extends unknown[], Options extends OptionVa
 ): Command<Args, Options & Readonly<AdminOptions>> {
   command.option('--json', 'print JSON');
   return addConnection(command);
+}
+
+/** Completes a command that does nothing but `work` in `withAdmin`. */
+export function addAdminAction<Args extends unknown[], Options extends OptionValues>(
+  command: Command<Args, Options>,
+  context: CommandContext,
+  work: (
+    admin: Admin,
+    call: { readonly signal: AbortSignal },
+    ...given: [...Args, Options & Readonly<AdminOptions>]
+  ) => Promise<CommandResult>,
+): void {
+  const declared = addAdminOptions(command);
+  declared.action(() => {
+    const options = declared.opts();
+    return withAdmin(context, options, (admin, call) =>
+      work(admin, call, ...declared.processedArgs, options),
+    );
+  });
 }
 
 const CONSUME_JSON_HELP =

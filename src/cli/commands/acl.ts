@@ -3,7 +3,7 @@ import { aclsOf } from '../../base/model/grants.ts';
 import { printable } from '../../base/model/printable.ts';
 import type { AccessQuestion, Acl, Grant } from '../../client/main.ts';
 import { doubtAbout } from '../../core/controller/access/acl-doubts.ts';
-import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addAdminAction, addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { addItem, someText } from '../arguments/option-values.ts';
 import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -52,28 +52,21 @@ export function addAcl(program: Command, context: CommandContext): void {
       .option('--host <IP>', 'only from this address', addItem)
       .option('--deny', 'a denial, which wins over every grant');
   const grant = withGrant('grant', 'give rights').addHelpText('after', GRANT_HELP);
-  addAdminOptions(grant).action((user, options) =>
-    withAdmin(context, options, async (admin, call) => {
-      const { mode } = await admin.describeCaller(call);
-      const acls = await confirming(options, context, (force) =>
-        admin.grant({ user, ...grantFields(options) }, { ...call, force }),
-      );
-      for (const doubt of new Set(acls.map(doubtAbout)))
-        if (doubt !== undefined) context.errors.tell(`warning: ${printable(doubt)}\n`);
-      if (mode === 'audit')
-        context.errors.tell('access.mode is audit, so no ACL is enforced yet\n');
-      // A misspelt grant shows at its first use, and a denial never. The names of certificates and
-      // tokens have = or :, and no list of them exists.
-      const isPlain = !/[=:*]|^ANONYMOUS$/.test(user);
-      if (
-        options.deny &&
-        isPlain &&
-        !(await admin.listUsers(call)).some(({ name }) => name === user)
-      )
-        context.errors.tell(`note: no user with a password is named ${printable(user)}\n`);
-      return { json: acls, text: table(acls) };
-    }),
-  );
+  addAdminAction(grant, context, async (admin, call, user, options) => {
+    const { mode } = await admin.describeCaller(call);
+    const acls = await confirming(options, context, (force) =>
+      admin.grant({ user, ...grantFields(options) }, { ...call, force }),
+    );
+    for (const doubt of new Set(acls.map(doubtAbout)))
+      if (doubt !== undefined) context.errors.tell(`warning: ${printable(doubt)}\n`);
+    if (mode === 'audit') context.errors.tell('access.mode is audit, so no ACL is enforced yet\n');
+    // A misspelt grant shows at its first use, and a denial never. The names of certificates and
+    // tokens have = or :, and no list of them exists.
+    const isPlain = !/[=:*]|^ANONYMOUS$/.test(user);
+    if (options.deny && isPlain && !(await admin.listUsers(call)).some(({ name }) => name === user))
+      context.errors.tell(`note: no user with a password is named ${printable(user)}\n`);
+    return { json: acls, text: table(acls) };
+  });
 
   const revoke = withGrant('revoke', 'take back what grant with the same options gave').option(
     '--all',

@@ -8,10 +8,9 @@ import { observer, STALE, stateOf } from '../../client/health/observed.ts';
 import { moveImpacts, replacementImpacts } from '../../tools/operations/assess-impact.ts';
 import { hasLoss } from '../../tools/operations/impact.ts';
 import { validated } from '../../tools/operations/validation.ts';
-import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addAdminAction, addNoun } from '../arguments/declare.ts';
 import { wholeNumber } from '../arguments/option-values.ts';
 import { untilMoved } from '../cluster/until-moved.ts';
-import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
 import { formatColumns } from '../output/columns.ts';
 import { successes, throwIfAnyFailed } from '../output/outcomes.ts';
@@ -42,51 +41,49 @@ export function addBroker(program: Command, context: CommandContext): void {
   const list = noun
     .command('list')
     .description('show all brokers, and how many partitions each holds and leads');
-  addAdminOptions(list).action((options) =>
-    withAdmin(context, options, async (admin, { signal }) => {
-      const { errors } = context;
-      const survey = await admin.surveyCluster({ signal });
-      const known = await listPartitions(admin, { signal, withHidden: true });
-      const partitions = known.map(observer(survey));
-      const rows = survey.brokers.map((broker) => {
-        const { nodeId, rack, isInService, isSilent, version = null, maxLevel = null } = broker;
-        const replicas = partitions.filter(({ replicaIds }) => replicaIds.includes(nodeId)).length;
-        const leads = partitions.filter(({ leaderId }) => leaderId === nodeId).length;
-        // A controller would have fenced a silent broker, unless it still hears it.
-        const inService = isInService && !(survey.isStale && isSilent);
-        return {
-          nodeId,
-          address: formatAddress(broker),
-          rack,
-          inService,
-          replicas,
-          leads,
-          state: stateOf(survey, broker, replicas),
-          stale: survey.isStale,
-          version,
-          maxLevel,
-          metadataVersion: survey.metadataVersion ?? null,
-        };
-      });
-      if (survey.isStale) errors.tell(`warning: ${STALE}; see varve cluster health\n`);
-      const unfinished = unfinishedUpgrade(survey.metadataVersion, survey.brokers);
-      if (unfinished !== undefined) errors.tell(`warning: ${unfinished}\n`);
-      const cells = rows.map(
-        ({ nodeId, address, rack, state, replicas, leads, version, maxLevel }) => [
-          nodeId,
-          address,
-          state,
-          replicas,
-          leads,
-          rack || '-',
-          version ?? '-',
-          maxLevel === null ? '-' : `${survey.metadataVersion} of ${maxLevel}`,
-        ],
-      );
-      const head = ['BROKER', 'ADDRESS', 'STATE', 'REPLICAS', 'LEADS', 'RACK', 'VERSION', 'LEVEL'];
-      return { json: rows, text: formatColumns(head, cells) };
-    }),
-  );
+  addAdminAction(list, context, async (admin, { signal }) => {
+    const { errors } = context;
+    const survey = await admin.surveyCluster({ signal });
+    const known = await listPartitions(admin, { signal, withHidden: true });
+    const partitions = known.map(observer(survey));
+    const rows = survey.brokers.map((broker) => {
+      const { nodeId, rack, isInService, isSilent, version = null, maxLevel = null } = broker;
+      const replicas = partitions.filter(({ replicaIds }) => replicaIds.includes(nodeId)).length;
+      const leads = partitions.filter(({ leaderId }) => leaderId === nodeId).length;
+      // A controller would have fenced a silent broker, unless it still hears it.
+      const inService = isInService && !(survey.isStale && isSilent);
+      return {
+        nodeId,
+        address: formatAddress(broker),
+        rack,
+        inService,
+        replicas,
+        leads,
+        state: stateOf(survey, broker, replicas),
+        stale: survey.isStale,
+        version,
+        maxLevel,
+        metadataVersion: survey.metadataVersion ?? null,
+      };
+    });
+    if (survey.isStale) errors.tell(`warning: ${STALE}; see varve cluster health\n`);
+    const unfinished = unfinishedUpgrade(survey.metadataVersion, survey.brokers);
+    if (unfinished !== undefined) errors.tell(`warning: ${unfinished}\n`);
+    const cells = rows.map(
+      ({ nodeId, address, rack, state, replicas, leads, version, maxLevel }) => [
+        nodeId,
+        address,
+        state,
+        replicas,
+        leads,
+        rack || '-',
+        version ?? '-',
+        maxLevel === null ? '-' : `${survey.metadataVersion} of ${maxLevel}`,
+      ],
+    );
+    const head = ['BROKER', 'ADDRESS', 'STATE', 'REPLICAS', 'LEADS', 'RACK', 'VERSION', 'LEVEL'];
+    return { json: rows, text: formatColumns(head, cells) };
+  });
 
   const drain = noun
     .command('drain')
@@ -95,51 +92,49 @@ export function addBroker(program: Command, context: CommandContext): void {
     .option('--no-wait', 'end when the moves have begun')
     .option('--dry-run', 'only show what would move')
     .option('--yes', 'confirm a loss, and do not ask after a warning');
-  addAdminOptions(drain).action((drainedIds, options) =>
-    withAdmin(context, options, async (admin, { signal }) => {
-      const { wait, dryRun = false } = options;
-      const { errors } = context;
-      const drained = { drainedIds };
-      const brokers = `broker ${drainedIds.join(', ')}`;
-      // Validated first: if one partition has nowhere to go, none is moved.
-      const { preview: planned, losses } = await validated((force) =>
-        outcomesOf(admin.reassignPartitions(drained, { signal, validateOnly: true, force })),
+  addAdminAction(drain, context, async (admin, { signal }, drainedIds, options) => {
+    const { wait, dryRun = false } = options;
+    const { errors } = context;
+    const drained = { drainedIds };
+    const brokers = `broker ${drainedIds.join(', ')}`;
+    // Validated first: if one partition has nowhere to go, none is moved.
+    const { preview: planned, losses } = await validated((force) =>
+      outcomesOf(admin.reassignPartitions(drained, { signal, validateOnly: true, force })),
+    );
+    throwIfAnyFailed(planned, errors);
+    const impacts = [...losses, ...(await moveImpacts(askingOf(admin, context), planned))];
+    const warned = await warnOfImpact(impacts, options, context);
+    const force = options.yes || hasLoss(impacts);
+    if (!dryRun)
+      throwIfAnyFailed(
+        await outcomesOf(admin.reassignPartitions(drained, { signal, force })),
+        errors,
       );
-      throwIfAnyFailed(planned, errors);
-      const impacts = [...losses, ...(await moveImpacts(askingOf(admin, context), planned))];
-      const warned = await warnOfImpact(impacts, options, context);
-      const force = options.yes || hasLoss(impacts);
-      if (!dryRun)
-        throwIfAnyFailed(
-          await outcomesOf(admin.reassignPartitions(drained, { signal, force })),
-          errors,
-        );
-      const isWaited = wait && !dryRun;
-      const isOnThem = ({ replicaIds }: ListedPartition): boolean =>
-        replicaIds.some((id) => drainedIds.includes(id));
-      if (isWaited) {
-        await untilMoved(
-          admin,
-          isOnThem,
-          (left, progress) => `${brokers} still holds ${left} partitions${progress}`,
-          context,
-        );
-      }
-      // The plan lacks the partitions that an earlier drain has begun to move.
-      const stored = isWaited ? [] : await listPartitions(admin, { signal, withHidden: true });
-      const left = stored.filter(isOnThem).length;
-      // A partition that leaves several of them is there once for each, and the last one counts.
-      const moves = [
-        ...new Map(successes(planned).map((each) => [partitionName(each), each])).values(),
-      ];
-      const lines = moves.map((move) => `${move.topic}-${move.partition} to ${move.replicaIds}\n`);
-      const end = left > 0 ? `has ${left} partitions to move` : 'holds no partition';
-      return {
-        json: { ...idsOf(drainedIds), left, moves, ...warned },
-        text: `${lines.join('')}${brokers} ${end}\n`,
-      };
-    }),
-  );
+    const isWaited = wait && !dryRun;
+    const isOnThem = ({ replicaIds }: ListedPartition): boolean =>
+      replicaIds.some((id) => drainedIds.includes(id));
+    if (isWaited) {
+      await untilMoved(
+        admin,
+        isOnThem,
+        (left, progress) => `${brokers} still holds ${left} partitions${progress}`,
+        context,
+      );
+    }
+    // The plan lacks the partitions that an earlier drain has begun to move.
+    const stored = isWaited ? [] : await listPartitions(admin, { signal, withHidden: true });
+    const left = stored.filter(isOnThem).length;
+    // A partition that leaves several of them is there once for each, and the last one counts.
+    const moves = [
+      ...new Map(successes(planned).map((each) => [partitionName(each), each])).values(),
+    ];
+    const lines = moves.map((move) => `${move.topic}-${move.partition} to ${move.replicaIds}\n`);
+    const end = left > 0 ? `has ${left} partitions to move` : 'holds no partition';
+    return {
+      json: { ...idsOf(drainedIds), left, moves, ...warned },
+      text: `${lines.join('')}${brokers} ${end}\n`,
+    };
+  });
 
   const remove = noun
     .command('remove')
@@ -147,12 +142,10 @@ export function addBroker(program: Command, context: CommandContext): void {
       'forget brokers that are stopped and hold nothing, and take them out of the quorum',
     )
     .argument('<NODE-ID...>', 'numbers of the nodes', nodeIds);
-  addAdminOptions(remove).action((ids, options) =>
-    withAdmin(context, options, async (admin, call) => {
-      for (const nodeId of ids) await admin.unregisterBroker(nodeId, call);
-      return { json: idsOf(ids), text: ids.map((id) => `broker ${id} is removed\n`).join('') };
-    }),
-  );
+  addAdminAction(remove, context, async (admin, call, ids) => {
+    for (const nodeId of ids) await admin.unregisterBroker(nodeId, call);
+    return { json: idsOf(ids), text: ids.map((id) => `broker ${id} is removed\n`).join('') };
+  });
 
   const replace = noun
     .command('replace')
@@ -160,17 +153,15 @@ export function addBroker(program: Command, context: CommandContext): void {
     .argument('<NODE-ID>', 'number of the node', wholeNumber(0))
     .option('--yes', 'confirm a loss, and do not ask after a warning')
     .addHelpText('after', REPLACE_HELP);
-  addAdminOptions(replace).action((nodeId, options) =>
-    withAdmin(context, options, async (admin, call) => {
-      const impacts = await replacementImpacts(askingOf(admin, context), nodeId);
-      const warned = await warnOfImpact(impacts, options, context);
-      await confirming({ yes: options.yes || hasLoss(impacts) }, context, (force) =>
-        admin.replaceBroker(nodeId, { ...call, force }),
-      );
-      return {
-        json: { nodeId, ...warned },
-        text: `node ${nodeId} can be started with an empty data directory now\n`,
-      };
-    }),
-  );
+  addAdminAction(replace, context, async (admin, call, nodeId, options) => {
+    const impacts = await replacementImpacts(askingOf(admin, context), nodeId);
+    const warned = await warnOfImpact(impacts, options, context);
+    await confirming({ yes: options.yes || hasLoss(impacts) }, context, (force) =>
+      admin.replaceBroker(nodeId, { ...call, force }),
+    );
+    return {
+      json: { nodeId, ...warned },
+      text: `node ${nodeId} can be started with an empty data directory now\n`,
+    };
+  });
 }

@@ -4,9 +4,8 @@ import { printable } from '../../base/model/printable.ts';
 import { formatAddress } from '../../base/rpc/address.ts';
 import { listPartitions } from '../../client/admin/partitions.ts';
 import { stateOf } from '../../client/health/observed.ts';
-import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addAdminAction, addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { withClient } from '../cluster/connection.ts';
-import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
 import { formatColumns } from '../output/columns.ts';
 import { tellIfStale } from '../warnings/stale-notice.ts';
@@ -24,20 +23,18 @@ export function addCluster(program: Command, context: CommandContext): void {
     .description('use what this version can do, when all nodes have it')
     .option('--dry-run', 'only check whether it is possible')
     .addHelpText('after', UPGRADE_HELP);
-  addAdminOptions(upgrade).action(async (options) => {
+  addAdminAction(upgrade, context, async (admin, { signal }, options) => {
     const validateOnly = options.dryRun ?? false;
-    await withAdmin(context, options, async (admin, { signal }) => {
-      const upgraded = await admin.upgradeCluster({ signal, validateOnly });
-      const { previousVersion: from, metadataVersion: to } = upgraded;
-      const done = validateOnly ? 'could be upgraded' : 'is upgraded';
-      return {
-        json: upgraded,
-        text:
-          from === to
-            ? `the cluster is up to date: metadata version ${to}\n`
-            : `the cluster ${done} from metadata version ${from} to ${to}\n`,
-      };
-    });
+    const upgraded = await admin.upgradeCluster({ signal, validateOnly });
+    const { previousVersion: from, metadataVersion: to } = upgraded;
+    const done = validateOnly ? 'could be upgraded' : 'is upgraded';
+    return {
+      json: upgraded,
+      text:
+        from === to
+          ? `the cluster is up to date: metadata version ${to}\n`
+          : `the cluster ${done} from metadata version ${from} to ${to}\n`,
+    };
   });
 
   const describe = noun.command('describe').description('show its id, controller and brokers');
@@ -82,12 +79,10 @@ export function addCluster(program: Command, context: CommandContext): void {
     .description(
       'show the latest fences, changes of leaders and changes of settings, with reasons',
     );
-  addAdminOptions(listEvents).action((options) =>
-    withAdmin(context, options, async (admin, call) => {
-      const events = await admin.listClusterEvents(call);
-      await tellIfStale(admin, context);
-      const lines = events.map((event) => `${printable(eventText(event))}\n`);
-      return { json: events, text: lines.join('') };
-    }),
-  );
+  addAdminAction(listEvents, context, async (admin, call) => {
+    const events = await admin.listClusterEvents(call);
+    await tellIfStale(admin, context);
+    const lines = events.map((event) => `${printable(eventText(event))}\n`);
+    return { json: events, text: lines.join('') };
+  });
 }

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import { documentSettings } from '../../base/config/document-settings.ts';
 import { planBrokerSettings } from '../../tools/operations/broker-plan.ts';
-import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addAdminAction, addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { addKeyValue, type KeyValues, wholeNumber } from '../arguments/option-values.ts';
 import { withClient } from '../cluster/connection.ts';
-import { printResult, withAdmin } from '../cluster/with-admin.ts';
+import { printResult } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
 import { formatColumns } from '../output/columns.ts';
 import { askingOf, warnOfImpact } from '../warnings/warn-of-impact.ts';
@@ -60,21 +60,19 @@ function addChange<Given>(
     .option('--node <N>', 'only for this broker', wholeNumber(0, 2 ** 31 - 1))
     .option('--dry-run', 'only check it, and say what it would delete or weaken')
     .option('--yes', 'confirm a loss, and do not ask after a warning');
-  addAdminOptions(change).action((given, options) =>
-    withAdmin(context, options, async (admin) => {
-      const { node: nodeId, dryRun } = options;
-      const changes = changesOf(given);
-      const { impacts, run } = await planBrokerSettings(askingOf(admin, context), {
-        nodeId,
-        ...changes,
-      });
-      const warned = await warnOfImpact(impacts, options, context);
-      if (!dryRun) await run();
-      const whose = nodeId === undefined ? 'all brokers' : `broker ${nodeId}`;
-      return {
-        json: { nodeId, ...changes, ...warned },
-        text: `${dryRun ? 'can change' : 'changed'} the settings of ${whose}\n`,
-      };
-    }),
-  );
+  addAdminAction(change, context, async (admin, _, given, options) => {
+    const { node: nodeId, dryRun } = options;
+    const changes = changesOf(given);
+    const { impacts, run } = await planBrokerSettings(askingOf(admin, context), {
+      nodeId,
+      ...changes,
+    });
+    const warned = await warnOfImpact(impacts, options, context);
+    if (!dryRun) await run();
+    const whose = nodeId === undefined ? 'all brokers' : `broker ${nodeId}`;
+    return {
+      json: { nodeId, ...changes, ...warned },
+      text: `${dryRun ? 'can change' : 'changed'} the settings of ${whose}\n`,
+    };
+  });
 }

@@ -3,7 +3,7 @@ import type { Warning } from '../../base/model/client-warnings.ts';
 import { printable } from '../../base/model/printable.ts';
 import type { QueueChanges, QueueRate, QueueSettings } from '../../client/main.ts';
 import { planQueueChange } from '../../tools/operations/queue-plan.ts';
-import { addAdminOptions } from '../arguments/declare.ts';
+import { addAdminAction, addAdminOptions } from '../arguments/declare.ts';
 import {
   addHeaderValue,
   addItem,
@@ -169,25 +169,23 @@ export function addQueueSettings(noun: Command, context: CommandContext): void {
     );
 
   const list = noun.command('list').description('list all queues');
-  addAdminOptions(list).action((options) =>
-    withAdmin(context, options, async (admin, call) => {
-      const queues = await admin.listQueues(call);
-      const rows = queues.map((each) => [
-        each.name,
-        each.topics.join(','),
-        each.attempts,
-        backoffText(each),
-        durationText(each.lockMs),
-        each.deadLetters,
-        each.holdRetention ? 'yes' : 'no',
-        each.paused ? 'yes' : 'no',
-        rateText(each),
-        each.concurrency ?? '-',
-        prioritiesText(each),
-      ]);
-      return { json: queues, text: formatColumns(HEAD, rows) };
-    }),
-  );
+  addAdminAction(list, context, async (admin, call) => {
+    const queues = await admin.listQueues(call);
+    const rows = queues.map((each) => [
+      each.name,
+      each.topics.join(','),
+      each.attempts,
+      backoffText(each),
+      durationText(each.lockMs),
+      each.deadLetters,
+      each.holdRetention ? 'yes' : 'no',
+      each.paused ? 'yes' : 'no',
+      rateText(each),
+      each.concurrency ?? '-',
+      prioritiesText(each),
+    ]);
+    return { json: queues, text: formatColumns(HEAD, rows) };
+  });
 }
 
 const resultOf = (queue: QueueSettings, state: string) => ({

@@ -4,9 +4,9 @@ import { nameList } from '../../base/model/name-list.ts';
 import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import type { QuorumDescription } from '../../client/main.ts';
 import type { SurvivorReport } from '../../server/storage/quorum-recovery.ts';
-import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addAdminAction, addNoun } from '../arguments/declare.ts';
 import { wholeNumber } from '../arguments/option-values.ts';
-import { printResult, withAdmin } from '../cluster/with-admin.ts';
+import { printResult } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { formatColumns } from '../output/columns.ts';
@@ -21,65 +21,57 @@ export function addQuorum(program: Command, context: CommandContext): void {
   const describe = noun
     .command('describe')
     .description('show the leader, the voters and observers, and how far each is');
-  addAdminOptions(describe).action((options) =>
-    withAdmin(context, options, async (admin, call) => {
-      const quorum = await admin.describeQuorum(call);
-      const { leaderId, leaderEpoch, commitIndex, appliedIndex, members } = quorum;
-      const about = { leaderId, leaderEpoch, commitIndex, appliedIndex };
-      const leader = leaderId < 0 ? 'no leader answers' : `leader ${leaderId}`;
-      const rows = members.map(({ nodeId, role, matchIndex, lag, heardOf, directoryId }) => [
-        nodeId,
-        role,
-        ...(lag < 0 ? ['?', '?', '?'] : [matchIndex, lag, heardOf ? 'yes' : 'no']),
-        directoryId,
-      ]);
-      return {
-        json: { ...about, members: members.map(memberJson) },
-        text: [
-          `${leader}, epoch ${leaderEpoch}, committed ${commitIndex}, applied ${appliedIndex}\n`,
-          formatColumns(['NODE', 'ROLE', 'MATCH', 'LAG', 'HEARD', 'DIRECTORY'], rows),
-        ].join(''),
-      };
-    }),
-  );
+  addAdminAction(describe, context, async (admin, call) => {
+    const quorum = await admin.describeQuorum(call);
+    const { leaderId, leaderEpoch, commitIndex, appliedIndex, members } = quorum;
+    const about = { leaderId, leaderEpoch, commitIndex, appliedIndex };
+    const leader = leaderId < 0 ? 'no leader answers' : `leader ${leaderId}`;
+    const rows = members.map(({ nodeId, role, matchIndex, lag, heardOf, directoryId }) => [
+      nodeId,
+      role,
+      ...(lag < 0 ? ['?', '?', '?'] : [matchIndex, lag, heardOf ? 'yes' : 'no']),
+      directoryId,
+    ]);
+    return {
+      json: { ...about, members: members.map(memberJson) },
+      text: [
+        `${leader}, epoch ${leaderEpoch}, committed ${commitIndex}, applied ${appliedIndex}\n`,
+        formatColumns(['NODE', 'ROLE', 'MATCH', 'LAG', 'HEARD', 'DIRECTORY'], rows),
+      ].join(''),
+    };
+  });
 
   const add = noun
     .command('add-voter')
     .description('let a node vote that runs as an observer and has caught up')
     .argument('<NODE-ID>', 'number of the node', wholeNumber(0));
-  addAdminOptions(add).action((nodeId, options) =>
-    withAdmin(context, options, async (admin, call) => {
-      await admin.addVoter(nodeId, call);
-      return { json: { nodeId }, text: `node ${nodeId} is a voter\n` };
-    }),
-  );
+  addAdminAction(add, context, async (admin, call, nodeId) => {
+    await admin.addVoter(nodeId, call);
+    return { json: { nodeId }, text: `node ${nodeId} is a voter\n` };
+  });
 
   const remove = noun
     .command('remove-voter')
     .description('take a node out of the quorum')
     .argument('<NODE-ID>', 'number of the node', wholeNumber(0))
     .option('--force', 'also if those that answer are not a majority of the voters that remain');
-  addAdminOptions(remove).action((nodeId, options) =>
-    withAdmin(context, options, async (admin, { signal }) => {
-      const before = await orNothing(admin.describeQuorum({ ...BRIEFLY, signal }));
-      // The controller may have removed it already, but so a mistyped id would pass unnoticed.
-      if (before?.members.every((member) => member.nodeId !== nodeId))
-        context.errors.tell(`note: node ${nodeId} was no member of the quorum\n`);
-      await admin.removeVoter(nodeId, { signal, force: options.force ?? false });
-      return { json: { nodeId }, text: `node ${nodeId} is out of the quorum\n` };
-    }),
-  );
+  addAdminAction(remove, context, async (admin, { signal }, nodeId, options) => {
+    const before = await orNothing(admin.describeQuorum({ ...BRIEFLY, signal }));
+    // The controller may have removed it already, but so a mistyped id would pass unnoticed.
+    if (before?.members.every((member) => member.nodeId !== nodeId))
+      context.errors.tell(`note: node ${nodeId} was no member of the quorum\n`);
+    await admin.removeVoter(nodeId, { signal, force: options.force ?? false });
+    return { json: { nodeId }, text: `node ${nodeId} is out of the quorum\n` };
+  });
 
   const transfer = noun
     .command('transfer')
     .description('make another voter the leader')
     .argument('<NODE-ID>', 'number of the node', wholeNumber(0));
-  addAdminOptions(transfer).action((nodeId, options) =>
-    withAdmin(context, options, async (admin, call) => {
-      await admin.transferLeadership(nodeId, call);
-      return { json: { nodeId }, text: `node ${nodeId} leads the quorum\n` };
-    }),
-  );
+  addAdminAction(transfer, context, async (admin, call, nodeId) => {
+    await admin.transferLeadership(nodeId, call);
+    return { json: { nodeId }, text: `node ${nodeId} leads the quorum\n` };
+  });
 
   noun
     .command('recover')

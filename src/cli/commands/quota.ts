@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { byteUnits, describeQuantity, parseQuantity } from '../../base/model/units.ts';
-import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addAdminAction, addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { someText } from '../arguments/option-values.ts';
 import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -59,24 +59,22 @@ export function addQuota(program: Command, context: CommandContext): void {
   });
 
   const list = noun.command('list').description('list the quotas');
-  addAdminOptions(list).action((options) =>
-    withAdmin(context, options, async (admin, call) => {
-      const quotas = await admin.listQuotas(call);
-      const size = (bytes: number | undefined) => bytes && describeQuantity(bytes, byteUnits);
-      const rows = quotas.map((each) =>
-        [
-          each.user,
-          each.clientId,
-          each.ip,
-          ...[each.producerByteRate, each.consumerByteRate].map(size),
-          each.controllerMutationRate,
-          each.connectionCreationRate,
-        ].map((cell) => cell ?? '-'),
-      );
-      const head = ['USER', 'CLIENT-ID', 'IP', 'PRODUCE', 'CONSUME', 'MUTATIONS', 'CONNECTIONS'];
-      return { json: quotas, text: formatColumns(head, rows) };
-    }),
-  );
+  addAdminAction(list, context, async (admin, call) => {
+    const quotas = await admin.listQuotas(call);
+    const size = (bytes: number | undefined) => bytes && describeQuantity(bytes, byteUnits);
+    const rows = quotas.map((each) =>
+      [
+        each.user,
+        each.clientId,
+        each.ip,
+        ...[each.producerByteRate, each.consumerByteRate].map(size),
+        each.controllerMutationRate,
+        each.connectionCreationRate,
+      ].map((cell) => cell ?? '-'),
+    );
+    const head = ['USER', 'CLIENT-ID', 'IP', 'PRODUCE', 'CONSUME', 'MUTATIONS', 'CONNECTIONS'];
+    return { json: quotas, text: formatColumns(head, rows) };
+  });
 }
 
 type RateOption = 'produce' | 'consume' | 'mutations' | 'connections';

@@ -5,10 +5,10 @@ import { printable } from '../../base/model/printable.ts';
 import { counted, sizeText, utcText } from '../../base/model/quantities.ts';
 import type { Admin, DamagedObject, TierStatus } from '../../client/main.ts';
 import { ADOPTION } from '../../tools/operations/tier-impact.ts';
-import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addAdminAction, addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { addKeyValue, someText, wholeNumber } from '../arguments/option-values.ts';
 import { withClient } from '../cluster/connection.ts';
-import { printResult, withAdmin } from '../cluster/with-admin.ts';
+import { printResult } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { formatColumns } from '../output/columns.ts';
@@ -110,16 +110,14 @@ export function addTier(program: Command, context: CommandContext): void {
     .description('make a recovered or moved cluster the owner of the bucket')
     .option('--force', 'also if its owner seems to be running, or this cluster has never used it')
     .option('--yes', 'do not ask after the warning');
-  addAdminOptions(adopt).action((options) =>
-    withAdmin(context, options, async (admin) => {
-      const warned = await warnOfImpact([ADOPTION], options, context);
-      const adopted = await admin.adoptBucket({ signal, force: options.force ?? false });
-      const text = adopted
-        ? 'this cluster owns the bucket now\n'
-        : 'no other cluster owns the bucket, so nothing was changed\n';
-      return { json: { adopted, ...warned }, text };
-    }),
-  );
+  addAdminAction(adopt, context, async (admin, _, options) => {
+    const warned = await warnOfImpact([ADOPTION], options, context);
+    const adopted = await admin.adoptBucket({ signal, force: options.force ?? false });
+    const text = adopted
+      ? 'this cluster owns the bucket now\n'
+      : 'no other cluster owns the bucket, so nothing was changed\n';
+    return { json: { adopted, ...warned }, text };
+  });
 
   addRestore(noun, context);
 }

@@ -7,7 +7,7 @@ import {
   scanTransactions,
 } from '../../client/admin/transaction-scan.ts';
 import type { Admin, CallOptions, TransactionListing } from '../../client/main.ts';
-import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addAdminAction, addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { anyNumber, someText, wholeNumber } from '../arguments/option-values.ts';
 import { withClient } from '../cluster/connection.ts';
 import { printResult, withAdmin } from '../cluster/with-admin.ts';
@@ -72,25 +72,23 @@ export function addTransaction(program: Command, context: CommandContext): void 
     .command('describe')
     .description('show the state of a transactional id, and where it holds readers back')
     .argument('<ID>');
-  addAdminOptions(describe).action((id, options) =>
-    withAdmin(context, options, async (admin, call) => {
-      const described = await admin.describeTransaction(id, call);
-      const { state, producerId, producerEpoch, timeoutMs, startedMs, coordinatorId } = described;
-      const open = described.partitions.length === 0 ? [] : await openOf(admin, described, call);
-      const offsets = new Map(open.map((each) => [partitionName(each), each.firstOffset]));
-      const partitions = described.partitions.map((each) => ({
-        ...each,
-        firstOffset: offsets.get(partitionName(each)) ?? null,
-      }));
-      const rows = partitions.map((each) => [each.topic, each.partition, each.firstOffset ?? '-']);
-      const text = [
-        `${printable(id)}: ${state}, producer ${producerId} in epoch ${producerEpoch}, time-out ${formatAge(timeoutMs)}, coordinator ${coordinatorId}\n`,
-        startedMs < 0 ? '' : `its last transaction began at ${new Date(startedMs).toISOString()}\n`,
-        rows.length === 0 ? '' : `\n${formatColumns(['TOPIC', 'PARTITION', 'FIRST-OFFSET'], rows)}`,
-      ];
-      return { json: { ...described, partitions }, text: text.join('') };
-    }),
-  );
+  addAdminAction(describe, context, async (admin, call, id) => {
+    const described = await admin.describeTransaction(id, call);
+    const { state, producerId, producerEpoch, timeoutMs, startedMs, coordinatorId } = described;
+    const open = described.partitions.length === 0 ? [] : await openOf(admin, described, call);
+    const offsets = new Map(open.map((each) => [partitionName(each), each.firstOffset]));
+    const partitions = described.partitions.map((each) => ({
+      ...each,
+      firstOffset: offsets.get(partitionName(each)) ?? null,
+    }));
+    const rows = partitions.map((each) => [each.topic, each.partition, each.firstOffset ?? '-']);
+    const text = [
+      `${printable(id)}: ${state}, producer ${producerId} in epoch ${producerEpoch}, time-out ${formatAge(timeoutMs)}, coordinator ${coordinatorId}\n`,
+      startedMs < 0 ? '' : `its last transaction began at ${new Date(startedMs).toISOString()}\n`,
+      rows.length === 0 ? '' : `\n${formatColumns(['TOPIC', 'PARTITION', 'FIRST-OFFSET'], rows)}`,
+    ];
+    return { json: { ...described, partitions }, text: text.join('') };
+  });
 
   const abort = noun
     .command('abort')

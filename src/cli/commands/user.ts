@@ -3,7 +3,7 @@ import { passwordIn } from '../../base/codec/password-text.ts';
 import { fileText } from '../../base/config/file-text.ts';
 import { principalOf } from '../../base/model/acl.ts';
 import { printable } from '../../base/model/printable.ts';
-import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addAdminAction, addAdminOptions, addNoun } from '../arguments/declare.ts';
 import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -27,16 +27,14 @@ export function addUser(program: Command, context: CommandContext): void {
   addPassword(password, 'setPassword', 'changed the password of', context);
 
   const list = noun.command('list').description('list the users');
-  addAdminOptions(list).action((options) =>
-    withAdmin(context, options, async (admin, call) => {
-      const users = await admin.listUsers(call);
-      const rows = users.map(({ name, passwords }) => [
-        name,
-        passwords.map(({ mechanism }) => mechanism).join(','),
-      ]);
-      return { json: users, text: formatColumns(['USER', 'MECHANISMS'], rows) };
-    }),
-  );
+  addAdminAction(list, context, async (admin, call) => {
+    const users = await admin.listUsers(call);
+    const rows = users.map(({ name, passwords }) => [
+      name,
+      passwords.map(({ mechanism }) => mechanism).join(','),
+    ]);
+    return { json: users, text: formatColumns(['USER', 'MECHANISMS'], rows) };
+  });
 
   const remove = noun
     .command('delete')
@@ -46,31 +44,27 @@ export function addUser(program: Command, context: CommandContext): void {
       '--yes',
       'also if you are logged in as this user; confirm that a queue loses its hold on retention',
     );
-  addAdminOptions(remove).action((name, options) =>
-    withAdmin(context, options, async (admin, call) => {
-      // Whoever deletes another user can still manage users, so only this can lock everybody out.
-      if (!options.yes && (await admin.describeCaller(call)).principal === principalOf(name))
-        throw usage(
-          `you are logged in as ${name}, and may be the last one who can manage users; delete it as another user, or give --yes`,
-        );
-      await confirming(options, context, (force) => admin.deleteUser(name, { ...call, force }));
-      return { json: { name }, text: `deleted user ${printable(name)}\n` };
-    }),
-  );
+  addAdminAction(remove, context, async (admin, call, name, options) => {
+    // Whoever deletes another user can still manage users, so only this can lock everybody out.
+    if (!options.yes && (await admin.describeCaller(call)).principal === principalOf(name))
+      throw usage(
+        `you are logged in as ${name}, and may be the last one who can manage users; delete it as another user, or give --yes`,
+      );
+    await confirming(options, context, (force) => admin.deleteUser(name, { ...call, force }));
+    return { json: { name }, text: `deleted user ${printable(name)}\n` };
+  });
 
   const whoami = noun
     .command('whoami')
     .description('show as whom the cluster knows you, and its access.mode');
-  addAdminOptions(whoami).action((options) =>
-    withAdmin(context, options, async (admin, call) => {
-      const caller = await admin.describeCaller(call);
-      const { principal, host, mode } = caller;
-      return {
-        json: caller,
-        text: `${printable(principal)} from ${host}; access.mode is ${mode}\n`,
-      };
-    }),
-  );
+  addAdminAction(whoami, context, async (admin, call) => {
+    const caller = await admin.describeCaller(call);
+    const { principal, host, mode } = caller;
+    return {
+      json: caller,
+      text: `${printable(principal)} from ${host}; access.mode is ${mode}\n`,
+    };
+  });
 }
 
 function addPassword(

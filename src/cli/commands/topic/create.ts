@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { Admin, CreatedTopic } from '../../../client/main.ts';
 import { impactsOfCompression } from '../../../tools/operations/compression-impact.ts';
 import { adviceOn } from '../../../tools/operations/topic-plan.ts';
-import { addAdminOptions, type OptionsOf } from '../../arguments/declare.ts';
+import { addAdminAction, addAdminOptions, type OptionsOf } from '../../arguments/declare.ts';
 import { addKeyValue, wholeNumber } from '../../arguments/option-values.ts';
 import type { KeyIndex } from '../../cluster/keyed-topics.ts';
 import { type CommandResult, withAdmin } from '../../cluster/with-admin.ts';
@@ -29,15 +29,13 @@ export function addCreate(noun: Command, context: CommandContext): void {
     'make a topic',
     "number of partitions (default: the broker's)",
   );
-  addAdminOptions(create).action((name, options) =>
-    withAdmin(context, options, async (admin, call) => {
-      const topic = await confirming(options, context, (force) =>
-        admin.createTopic({ name, ...specOf(options) }, { ...call, force }),
-      );
-      await warnOfSettings(admin, name, options, context);
-      return resultOf(`created topic ${name}`, topic);
-    }),
-  );
+  addAdminAction(create, context, async (admin, call, name, options) => {
+    const topic = await confirming(options, context, (force) =>
+      admin.createTopic({ name, ...specOf(options) }, { ...call, force }),
+    );
+    await warnOfSettings(admin, name, options, context);
+    return resultOf(`created topic ${name}`, topic);
+  });
 }
 
 /** `varve events create` and `varve table create`. */

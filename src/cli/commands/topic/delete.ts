@@ -5,10 +5,10 @@ import { errorText } from '../../../client/error-text.ts';
 import { VarveError } from '../../../client/errors.ts';
 import { deletionImpacts } from '../../../tools/operations/assess-impact.ts';
 import { hasLoss } from '../../../tools/operations/impact.ts';
-import { addAdminOptions } from '../../arguments/declare.ts';
+import { addAdminAction, addAdminOptions } from '../../arguments/declare.ts';
 import { addKeyValue, someText } from '../../arguments/option-values.ts';
 import { withClient } from '../../cluster/connection.ts';
-import { printResult, withAdmin } from '../../cluster/with-admin.ts';
+import { printResult } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { successes, throwIfAnyFailed } from '../../output/outcomes.ts';
@@ -69,28 +69,26 @@ export function addDeletion(noun: Command, context: CommandContext): void {
       addKeyValue,
     )
     .option('--yes', 'confirm a --config that keeps fewer records, or a name with more readers');
-  addAdminOptions(undelete).action((name, options) =>
-    withAdmin(context, options, async (admin, { signal }) => {
-      const { as: newName, id: topicId, config: configs = {} } = options;
-      const topic = await confirming(options, context, (force) =>
-        admin.undeleteTopic(name, {
-          signal,
-          force,
-          configs,
-          ...(newName && { newName }),
-          ...(topicId && { topicId }),
-        }),
-      ).catch((error: unknown) => {
-        if (!VarveError.is(error) || error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
-        throw new CommandError(ExitCode.refused, `${errorText(error)}, with --as NAME`);
-      });
-      const along = topic.snapshots === undefined ? '' : `, with ${topic.snapshots}`;
-      return {
-        json: { ...topic, warnings: topic.warning === undefined ? [] : [topic.warning] },
-        text: `undeleted ${name}${topic.name === name ? '' : ` as ${topic.name}`}${along}\n`,
-      };
-    }),
-  );
+  addAdminAction(undelete, context, async (admin, { signal }, name, options) => {
+    const { as: newName, id: topicId, config: configs = {} } = options;
+    const topic = await confirming(options, context, (force) =>
+      admin.undeleteTopic(name, {
+        signal,
+        force,
+        configs,
+        ...(newName && { newName }),
+        ...(topicId && { topicId }),
+      }),
+    ).catch((error: unknown) => {
+      if (!VarveError.is(error) || error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
+      throw new CommandError(ExitCode.refused, `${errorText(error)}, with --as NAME`);
+    });
+    const along = topic.snapshots === undefined ? '' : `, with ${topic.snapshots}`;
+    return {
+      json: { ...topic, warnings: topic.warning === undefined ? [] : [topic.warning] },
+      text: `undeleted ${name}${topic.name === name ? '' : ` as ${topic.name}`}${along}\n`,
+    };
+  });
 
   const purge = noun
     .command('purge')
@@ -98,21 +96,19 @@ export function addDeletion(noun: Command, context: CommandContext): void {
     .argument('<NAME>')
     .option('--id <ID>', 'which topic of that name (default: all deleted ones)', someText)
     .option('--yes', 'has no effect, as a purge asks nothing');
-  addAdminOptions(purge).action((name, options) =>
-    withAdmin(context, options, async (admin, call) => {
-      const { id } = options;
-      const impacts = (await admin.listDeletedTopics(call))
-        .filter(isMeant(name, id))
-        .map(({ partitionCount, deletedAtMs, snapshots }) => ({
-          text: `the ${name} that was deleted at ${utcText(deletedAtMs)} loses all records of its ${counted(partitionCount, 'partition')} for good${snapshots ? `, and ${snapshots} goes with it` : ''}`,
-          deletes: true,
-        }));
-      const warned = await warnOfImpact(impacts, { yes: true }, context);
-      const ids = await admin.purgeTopic(name, { ...call, ...(id && { topicId: id }) });
-      return {
-        json: ids.map((topicId) => ({ name, topicId, ...warned })),
-        text: ids.map((topicId) => `purged ${name} (${topicId})\n`).join(''),
-      };
-    }),
-  );
+  addAdminAction(purge, context, async (admin, call, name, options) => {
+    const { id } = options;
+    const impacts = (await admin.listDeletedTopics(call))
+      .filter(isMeant(name, id))
+      .map(({ partitionCount, deletedAtMs, snapshots }) => ({
+        text: `the ${name} that was deleted at ${utcText(deletedAtMs)} loses all records of its ${counted(partitionCount, 'partition')} for good${snapshots ? `, and ${snapshots} goes with it` : ''}`,
+        deletes: true,
+      }));
+    const warned = await warnOfImpact(impacts, { yes: true }, context);
+    const ids = await admin.purgeTopic(name, { ...call, ...(id && { topicId: id }) });
+    return {
+      json: ids.map((topicId) => ({ name, topicId, ...warned })),
+      text: ids.map((topicId) => `purged ${name} (${topicId})\n`).join(''),
+    };
+  });
 }

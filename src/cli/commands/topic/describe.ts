@@ -11,8 +11,7 @@ import type {
   TopicDescription,
 } from '../../../client/main.ts';
 import { hasNoEffect } from '../../../core/log/inert-settings.ts';
-import { addAdminOptions } from '../../arguments/declare.ts';
-import { withAdmin } from '../../cluster/with-admin.ts';
+import { addAdminAction } from '../../arguments/declare.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { formatColumns } from '../../output/columns.ts';
 import { successes } from '../../output/outcomes.ts';
@@ -24,54 +23,52 @@ export function addDescribe(noun: Command, context: CommandContext): void {
     .description('show partitions and settings of topics')
     .argument('<NAME...>');
   // Shows partitions, and the settings that are not built in; all of them in JSON.
-  addAdminOptions(describe).action((names, options) =>
-    withAdmin(context, options, async (admin, { signal }) => {
-      const { errors } = context;
-      const topics = await admin.describeTopics(names, { signal });
-      await tellIfStale(admin, context);
-      const found = successes(topics);
-      const readable = await withReadableSettings(
-        admin,
-        found.map(({ name }) => name),
-        signal,
+  addAdminAction(describe, context, async (admin, { signal }, names) => {
+    const { errors } = context;
+    const topics = await admin.describeTopics(names, { signal });
+    await tellIfStale(admin, context);
+    const found = successes(topics);
+    const readable = await withReadableSettings(
+      admin,
+      found.map(({ name }) => name),
+      signal,
+    );
+    if (readable.length < found.length)
+      errors.tell(
+        'note: this leaves out the settings of topics on which you lack the right DescribeConfigs\n',
       );
-      if (readable.length < found.length)
-        errors.tell(
-          'note: this leaves out the settings of topics on which you lack the right DescribeConfigs\n',
-        );
-      // Settings of topics that went away in between are left out; the topics are still shown.
-      const configs = successes(
-        readable.length === 0 ? [] : await admin.describeConfigs(readable, { signal }),
-      );
-      const entriesOf = new Map(configs.map(({ name, entries }) => [name, entries]));
-      const holds = await orNothing(admin.listRetentionHolds({ topics: readable, signal }));
-      const holdsOf = Map.groupBy(holds ?? [], ({ topic }) => topic);
-      const tiered = readable.filter((topic) =>
-        entriesOf
-          .get(topic)
-          ?.some(({ name, value }) => name === 'remote.storage.enable' && value === 'true'),
-      );
-      const tiers =
-        tiered.length === 0
-          ? undefined
-          : await orNothing(admin.describeTiers({ topics: tiered, signal }));
-      for (const problem of tiers?.problems ?? []) errors.tell(`warning: ${printable(problem)}\n`);
-      const sizesOf = Map.groupBy(tiers?.partitions ?? [], ({ topic }) => topic);
-      const waitOf = await findWaits(admin, found, { signal });
-      const described = found.map((topic) => ({
-        topic,
-        waitOf,
-        entries: entriesOf.get(topic.name) ?? [],
-        sizes: new Map(sizesOf.get(topic.name)?.map((each) => [each.partition, each])),
-        heldBy: holdsOf.get(topic.name)?.map(({ queue }) => queue),
-      }));
-      return {
-        json: described.map(topicJson),
-        text: described.map(topicText).join('\n'),
-        outcomes: topics,
-      };
-    }),
-  );
+    // Settings of topics that went away in between are left out; the topics are still shown.
+    const configs = successes(
+      readable.length === 0 ? [] : await admin.describeConfigs(readable, { signal }),
+    );
+    const entriesOf = new Map(configs.map(({ name, entries }) => [name, entries]));
+    const holds = await orNothing(admin.listRetentionHolds({ topics: readable, signal }));
+    const holdsOf = Map.groupBy(holds ?? [], ({ topic }) => topic);
+    const tiered = readable.filter((topic) =>
+      entriesOf
+        .get(topic)
+        ?.some(({ name, value }) => name === 'remote.storage.enable' && value === 'true'),
+    );
+    const tiers =
+      tiered.length === 0
+        ? undefined
+        : await orNothing(admin.describeTiers({ topics: tiered, signal }));
+    for (const problem of tiers?.problems ?? []) errors.tell(`warning: ${printable(problem)}\n`);
+    const sizesOf = Map.groupBy(tiers?.partitions ?? [], ({ topic }) => topic);
+    const waitOf = await findWaits(admin, found, { signal });
+    const described = found.map((topic) => ({
+      topic,
+      waitOf,
+      entries: entriesOf.get(topic.name) ?? [],
+      sizes: new Map(sizesOf.get(topic.name)?.map((each) => [each.partition, each])),
+      heldBy: holdsOf.get(topic.name)?.map(({ queue }) => queue),
+    }));
+    return {
+      json: described.map(topicJson),
+      text: described.map(topicText).join('\n'),
+      outcomes: topics,
+    };
+  });
 }
 
 /** To ask for the settings of the others would put a denial into the audit log. */

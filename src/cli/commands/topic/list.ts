@@ -3,9 +3,9 @@ import { nameList } from '../../../base/model/name-list.ts';
 import { utcText } from '../../../base/model/quantities.ts';
 import { VarveError } from '../../../client/errors.ts';
 import type { Admin } from '../../../client/main.ts';
-import { addAdminOptions } from '../../arguments/declare.ts';
+import { addAdminAction } from '../../arguments/declare.ts';
 import { offsetsOf } from '../../cluster/topic-offsets.ts';
-import { type CommandResult, withAdmin } from '../../cluster/with-admin.ts';
+import type { CommandResult } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { formatColumns } from '../../output/columns.ts';
 
@@ -17,32 +17,30 @@ export function addList(noun: Command, context: CommandContext): void {
     .command('list')
     .description('list all topics')
     .option('--deleted', 'list those that can be undeleted');
-  addAdminOptions(list).action((options) =>
-    withAdmin(context, options, async (admin, { signal }) => {
-      const { errors } = context;
-      if (options.deleted) return await listDeleted(admin, signal);
-      const topics = await admin.listTopics({ signal });
-      const counts = await countRecords(admin, topics, signal);
-      const rows = topics.map(({ name, topicId, partitionCount }) => ({
-        name,
-        topicId,
-        partitionCount,
-        recordCount: counts.get(name) ?? null,
-      }));
-      const uncounted = topics.map(({ name }) => name).filter((name) => !counts.has(name));
-      if (uncounted.length > 0)
-        errors.tell(
-          `warning: a leader does not answer, so these are not counted: ${nameList(uncounted)}\n`,
-        );
-      const cells = rows.map(({ name, partitionCount, recordCount, topicId }) => [
-        name,
-        partitionCount,
-        recordCount ?? '-',
-        topicId,
-      ]);
-      return { json: rows, text: formatColumns(['NAME', 'PARTITIONS', 'RECORDS', 'ID'], cells) };
-    }),
-  );
+  addAdminAction(list, context, async (admin, { signal }, options) => {
+    const { errors } = context;
+    if (options.deleted) return await listDeleted(admin, signal);
+    const topics = await admin.listTopics({ signal });
+    const counts = await countRecords(admin, topics, signal);
+    const rows = topics.map(({ name, topicId, partitionCount }) => ({
+      name,
+      topicId,
+      partitionCount,
+      recordCount: counts.get(name) ?? null,
+    }));
+    const uncounted = topics.map(({ name }) => name).filter((name) => !counts.has(name));
+    if (uncounted.length > 0)
+      errors.tell(
+        `warning: a leader does not answer, so these are not counted: ${nameList(uncounted)}\n`,
+      );
+    const cells = rows.map(({ name, partitionCount, recordCount, topicId }) => [
+      name,
+      partitionCount,
+      recordCount ?? '-',
+      topicId,
+    ]);
+    return { json: rows, text: formatColumns(['NAME', 'PARTITIONS', 'RECORDS', 'ID'], cells) };
+  });
 }
 
 async function listDeleted(admin: Admin, signal: AbortSignal): Promise<CommandResult> {

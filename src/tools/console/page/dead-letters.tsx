@@ -5,7 +5,7 @@ import type { DeadLetterRow } from '../api.ts';
 import { ActionButton, BeginAction, menuColumn } from './actions.tsx';
 import { Card, Stats } from './components.tsx';
 import { PagedTable, useCursors } from './cursor-pages.tsx';
-import { call, Show, useCall } from './data.tsx';
+import { call, useCall } from './data.tsx';
 import { count, timeInSeconds, UNKNOWN } from './format.ts';
 import { type Action, direct, Field, numberOf } from './forms.tsx';
 import { ErrorCard, recordColumns } from './jobs.tsx';
@@ -74,17 +74,13 @@ export function DeadLetters({ name, dead, deadLetters }: QueueDescription): VNod
   ));
   return (
     <Card title="Dead letters" note={dead > 0 && buttons}>
-      <Show loaded={loaded}>
-        {(page) => (
-          <PagedTable
-            {...{ page, at }}
-            columns={canChoose ? [tick, ...columns, menu] : columns}
-            id={({ id }) => id}
-            empty="The queue has no dead letters."
-            note="The oldest of each partition come first."
-          />
-        )}
-      </Show>
+      <PagedTable
+        {...{ loaded, at }}
+        columns={canChoose ? [tick, ...columns, menu] : columns}
+        id={({ id }) => id}
+        empty="The queue has no dead letters."
+        note="The oldest of each partition come first."
+      />
       {opened && (
         <RecordDialog
           title="Dead letter"

@@ -29,17 +29,13 @@ export function Jobs({ queue, state }: { queue: QueueDescription; state: JobStat
   );
   return (
     <Card title={`${capital(state)} jobs`} note={retryAll}>
-      <Show loaded={loaded}>
-        {(page) => (
-          <PagedTable
-            {...{ page, at }}
-            columns={jobColumns(queue, state, setOpened)}
-            id={(row) => row.id}
-            empty={NONE[state]}
-            note="Jobs are in the order of topic, partition and offset."
-          />
-        )}
-      </Show>
+      <PagedTable
+        {...{ loaded, at }}
+        columns={jobColumns(queue, state, setOpened)}
+        id={(row) => row.id}
+        empty={NONE[state]}
+        note="Jobs are in the order of topic, partition and offset."
+      />
       {opened && (
         <RecordDialog
           title="Job"

@@ -4,7 +4,7 @@ import type { ScheduleRow } from '../api.ts';
 import { menuColumn } from './actions.tsx';
 import { Card } from './components.tsx';
 import { PagedTable, useCursors } from './cursor-pages.tsx';
-import { Show, useCall } from './data.tsx';
+import { useCall } from './data.tsx';
 import { size, timeInSeconds } from './format.ts';
 import { direct } from './forms.tsx';
 import { keyColumn } from './jobs.tsx';
@@ -48,17 +48,13 @@ export function Schedules({ topic }: { topic: string }): VNode {
   const none = id === '' ? 'No scheduled records wait.' : 'No record waits under this id.';
   return (
     <Card title="Scheduled records" note={field}>
-      <Show loaded={loaded}>
-        {(page) => (
-          <PagedTable
-            {...{ page, at }}
-            columns={[...columns, menu]}
-            id={(row) => `${row.id} ${row.dueMs}`}
-            empty={none}
-            note="Other pages may have earlier records."
-          />
-        )}
-      </Show>
+      <PagedTable
+        {...{ loaded, at }}
+        columns={[...columns, menu]}
+        id={(row) => `${row.id} ${row.dueMs}`}
+        empty={none}
+        note="Other pages may have earlier records."
+      />
     </Card>
   );
 }

@@ -14,8 +14,8 @@ function open(budget) {
     return true;
   };
   const channel = { stream: () => ({ send, fail() {} }) };
-  const events = { onFetched() {}, onLost() {} };
-  const connection = new FetchConnection(1, { readCommitted: false, budget }, channel, events);
+  const link = { nodeId: 1, channel, name: '', watch() {}, onClosed() {} };
+  const connection = new FetchConnection(link, { readCommitted: false, budget, onFetched() {} });
   budget.grantAll();
   return Object.assign(stream, { connection });
 }

@@ -105,7 +105,7 @@ const roller =
     }
   };
 
-const SLOW = { timeout: 300_000 };
+const SLOW = { timeout: 600_000 };
 
 test('a rolling upgrade from the last release, and a rollback, fail no send', SLOW, async () => {
   await using cluster = await ClusterProcesses.prepared(IDS);

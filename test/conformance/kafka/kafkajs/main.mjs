@@ -24,7 +24,7 @@ import { listenerFeatures, tlsOf } from '../harness/listeners.mjs';
 const require = createRequire(process.env.CLIENT_PACKAGES);
 const { CompressionCodecs, CompressionTypes, ConfigResourceTypes, Kafka, logLevel } =
   require('kafkajs');
-const Broker = require('kafkajs/src/core/broker');
+const Broker = require('kafkajs/src/broker');
 const connectionPoolBuilder = require('kafkajs/src/cluster/connectionPoolBuilder');
 const socketFactory = require('kafkajs/src/network/socketFactory');
 const { createLogger } = require('kafkajs/src/loggers');

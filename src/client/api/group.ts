@@ -128,7 +128,8 @@ export interface GroupConsumer<K extends Serialization = 'bytes', V extends Seri
 
   /**
    * Offset of the record that is read next; `undefined` if this member does not have the partition.
-   * `run` reads ahead, so earlier records may still wait for a handler.
+   * `run` reads ahead, so earlier records may still wait for a handler. A partition that was just
+   * lost keeps its position for a moment, but `seek` fails there with STALE_MEMBER_EPOCH.
    */
   position(place: TopicPartition): number | undefined;
 

@@ -43,6 +43,7 @@ export class WorkerProgram {
   #running = 0;
   #skipping = 0;
   #closeMs: number | undefined;
+  readonly #positionsAtStop = new Map<string, number | undefined>();
 
   constructor(world: ClientWorld, process: Process, id: string, isCalm = false) {
     const random = world.random.fork(id);
@@ -207,9 +208,14 @@ export class WorkerProgram {
     if (this.#random.chance(0.3) || this.#consumer.position(place) === undefined) return;
     this.#world.history.moved.add(partitionName(place));
     this.#pass(place, place.offset + 1);
+    const { passings } = this.#world.history;
+    const passing = passings.at(-1)!;
     // A partition that was just lost still has a position, but refuses a seek.
     const sought = this.#consumer.seek({ ...place, offset: place.offset + 1 });
-    await sought.catch((refusal: unknown) => this.#heard(refusal));
+    await sought.catch((refusal: unknown) => {
+      passings.splice(passings.indexOf(passing), 1);
+      this.#heard(refusal);
+    });
   }
 
   /** False to leave the loop. */
@@ -224,6 +230,8 @@ export class WorkerProgram {
     const { history, plan } = this.#world;
     const last = records.at(-1)!;
     const name = partitionName(last);
+    // A stop may fall between an iterator's result and the body of its loop, which must then run.
+    const wasHandedOut = !signal && last.offset < (this.#positionsAtStop.get(name) ?? 0);
     const work: Work = {
       member: this.member,
       name,
@@ -232,7 +240,7 @@ export class WorkerProgram {
       signal,
       wasPaused: this.#paused.has(name),
       excess: ++this.#running - concurrency,
-      beganAt: history.tick(),
+      beganAt: wasHandedOut ? this.member.stoppedAt : history.tick(),
       endedAt: NEVER,
       finishedAt: NEVER,
       hasCalledClose: false,
@@ -346,9 +354,16 @@ export class WorkerProgram {
     });
   }
 
+  #noteStop(): void {
+    if (this.member.stoppedAt !== NEVER) return;
+    this.member.stoppedAt = this.#world.history.tick();
+    for (const place of this.#consumer.assignment)
+      this.#positionsAtStop.set(partitionName(place), this.#consumer.position(place));
+  }
+
   #stop(): void {
     this.#note('stops');
-    this.member.stoppedAt = Math.min(this.member.stoppedAt, this.#world.history.tick());
+    this.#noteStop();
     this.#consumer.stop();
   }
 
@@ -356,7 +371,7 @@ export class WorkerProgram {
     const { member } = this;
     const world = this.#world;
     this.#note('closes');
-    member.stoppedAt = Math.min(member.stoppedAt, world.history.tick());
+    this.#noteStop();
     this.#closeMs ??= this.#process.env.clock.monotonicMs();
     const closed = this.#random.chance(0.5) ? this.#client : this.#consumer;
     await closed.close().catch((error) => this.#heard(error));

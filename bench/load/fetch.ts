@@ -1,6 +1,7 @@
 import { type Client, connect } from '../../src/client/main.ts';
 import { timedPart } from './clock.ts';
 import type { LoadJob } from './job.ts';
+import { keepLiveHeap } from './live-heap.ts';
 import type { SteadyRun } from './saturation.ts';
 import { TOPIC } from './topic.ts';
 
@@ -15,6 +16,7 @@ export interface FetchResult extends SteadyRun {
  */
 export async function fetch(job: LoadJob): Promise<FetchResult> {
   const { server, warmupSeconds, seconds } = job;
+  keepLiveHeap();
   const clients = await Promise.all(
     Array.from({ length: job.clients }, () => connect({ brokers: [server] })),
   );

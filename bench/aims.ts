@@ -1,3 +1,4 @@
+import { INTERFACE_AIMS } from './interfaces/aims.ts';
 import { QUEUE_SCENARIOS } from './queue-scenarios.ts';
 import type { Row } from './rows.ts';
 import type { SystemName } from './scenario.ts';
@@ -219,15 +220,17 @@ const transactions: readonly Aim[] = [
 ];
 
 /** Every pair of a scenario that sets systems against each other. */
-const pairs: readonly Aim[] = scenarios.flatMap(({ name, against = {} }) =>
-  Object.entries(against).map(([own, other]) => ({
-    work: `${name}, ${own}`,
-    aim: `≥ 1.0× ${other}`,
-    of: figure(own as SystemName)(name, 'throughput'),
-    isAtLeast: true,
-    bounds: [{ factor: 1, of: figure(other)(name, 'throughput') }],
-  })),
-);
+const pairs: readonly Aim[] = scenarios
+  .filter(({ kind }) => kind !== 'interfaces')
+  .flatMap(({ name, against = {} }) =>
+    Object.entries(against).map(([own, other]) => ({
+      work: `${name}, ${own}`,
+      aim: `≥ 1.0× ${other}`,
+      of: figure(own as SystemName)(name, 'throughput'),
+      isAtLeast: true,
+      bounds: [{ factor: 1, of: figure(other)(name, 'throughput') }],
+    })),
+  );
 
 export const aims: readonly Aim[] = [
   aheadOfKafka('produce 100 B, durable, send()', durable('produce-100b', 'throughput'), 2),
@@ -250,6 +253,7 @@ export const aims: readonly Aim[] = [
   aheadOfKafka('read 100 B, for await', varve('fetch-100b', 'throughput'), 1.1),
   aheadOfKafka('read 100 B, batches()', varve('fetch-100b-batches', 'throughput'), 2, 'fetch-100b'),
   aheadOfKafka('read 1 KiB, every value touched', varve('fetch-1k', 'throughput'), 1.5),
+  aheadOfKafka('read 16 KiB', varve('fetch-16k', 'throughput'), 1.5),
   atOneThousandASecond('p50', 1.3),
   atOneThousandASecond('p99', 2),
   besideNats('one record end to end, durable, p50', 'latency-1000ps', 'p50', 1.1),
@@ -305,6 +309,7 @@ export const aims: readonly Aim[] = [
   ...queues,
   ...service,
   ...transactions,
+  ...INTERFACE_AIMS,
 ];
 
 /** All figures that the aims need. */

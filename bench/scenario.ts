@@ -1,6 +1,8 @@
+import type { InterfaceWork } from './interfaces/scenarios.ts';
+
 /**
- * A suffix names the client that loads Kafka or Varve's Kafka API. `kafkajs` and `platformatic` are
- * Kafka with these clients.
+ * A suffix names the client or interface through which Kafka or Varve is loaded. `kafkajs` and
+ * `platformatic` are Kafka with these clients.
  */
 export type SystemName =
   | 'limit'
@@ -9,6 +11,11 @@ export type SystemName =
   | 'varve-kafka'
   | 'varve-perf'
   | 'varve-librdkafka'
+  | 'varve-kafkajs'
+  | 'varve-command'
+  | 'varve-grpc'
+  | 'varve-http'
+  | 'bare-grpc'
   | 'kafka'
   | 'kafka-defaults'
   | 'kafka-modern'
@@ -203,6 +210,12 @@ export interface EmbeddedScenario extends ScenarioBase {
   readonly brokers: number;
 }
 
+/** One work through each interface that can do it. Its systems are the interfaces. */
+export interface InterfaceScenario extends ScenarioBase {
+  readonly kind: 'interfaces';
+  readonly work: InterfaceWork;
+}
+
 /** What the bench measures, as data. */
 export type Scenario =
   | ProduceScenario
@@ -219,6 +232,7 @@ export type Scenario =
   | ServiceScenario
   | CommitScenario
   | TransactionScenario
-  | EmbeddedScenario;
+  | EmbeddedScenario
+  | InterfaceScenario;
 
 export type ScenarioOf<Kind extends Scenario['kind']> = Extract<Scenario, { readonly kind: Kind }>;

@@ -1,6 +1,7 @@
 import { COMMIT_SCENARIOS } from './commit-scenarios.ts';
 import { EVENT_SCENARIOS } from './event-scenarios.ts';
 import { GROUP_SCENARIOS } from './group-scenarios.ts';
+import { INTERFACE_SCENARIOS } from './interfaces/scenarios.ts';
 import { QUEUE_SCENARIOS } from './queue-scenarios.ts';
 import type {
   CatchUpScenario,
@@ -305,6 +306,7 @@ export const scenarios: readonly Scenario[] = [
   SERVICE_IN_ZONES,
   ...CURVES,
   ...TRANSACTION_SCENARIOS,
+  ...INTERFACE_SCENARIOS,
   {
     name: 'startup',
     group: 'startup',

@@ -1,4 +1,5 @@
 import type { PeerName } from './arguments.ts';
+import { INTERFACES } from './interfaces/scenarios.ts';
 import { MachineLimit } from './limits/machine-limit.ts';
 import { BullMq } from './peers/bullmq.ts';
 import { Kafka } from './peers/kafka.ts';
@@ -53,7 +54,9 @@ export function systemsFor(
     peers.includes('kafka') && scenarios.some(({ kind }) => kind === 'transactions');
   const all = new Set<PeerName>(needsDoor ? ['varve-kafka', ...peers] : peers);
   const chosen = [...all].flatMap((peer) => systemsOf[peer]);
-  return [new MachineLimit(workspace), new Varve(workspace), ...chosen].filter(({ name }) =>
+  const varve = new Varve(workspace);
+  const interfaces = INTERFACES.slice(1).map((name) => varve.through(name));
+  return [new MachineLimit(workspace), varve, ...interfaces, ...chosen].filter(({ name }) =>
     scenarios.some(({ systems }) => systems.includes(name)),
   );
 }

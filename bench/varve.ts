@@ -3,6 +3,8 @@ import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { brokerMeasures, type Driver, type Member, type ServerStart } from './broker-measures.ts';
+import { measureInterface } from './interfaces/measure.ts';
+import type { Interface } from './interfaces/scenarios.ts';
 import type { EmbeddedJob, EmbeddedResult } from './load/embedded.ts';
 import type { LoadJob } from './load/job.ts';
 import type { Child } from './run/child.ts';
@@ -39,11 +41,18 @@ export class Varve implements System, Driver {
       ...brokerMeasures(workspace, () => this),
       ...this.#connections(),
       embedded: (scenario) => this.#embedded(scenario),
+      interfaces: measureInterface(workspace, this, 'varve'),
     };
   }
 
+  /** This version through another interface than its client. */
+  through(name: Interface): System {
+    const measures = { interfaces: measureInterface(this.#workspace, this, name) };
+    return { name, measures, prepare: () => this.prepare() };
+  }
+
   async prepare(): Promise<void> {
-    if (!this.#isBuilt) return;
+    if (!this.#isBuilt || this.#root !== ROOT) return;
     this.#root = buildPackage(this.#workspace.makeFolder('package'), this.tree);
     addLoads(this.#root);
   }
@@ -81,7 +90,7 @@ export class Varve implements System, Driver {
       role: 'broker',
       args: [
         ...(isCounted ? COUNTING : []),
-        this.#module('cli/main'),
+        this.module('cli/main'),
         ...command,
         ...listeners,
         ...cluster,
@@ -115,7 +124,7 @@ export class Varve implements System, Driver {
   }
 
   async #embedded({ brokers }: EmbeddedScenario): Promise<Measurement> {
-    const module = pathToFileURL(this.#module('testing/main')).href;
+    const module = pathToFileURL(this.module('testing/main')).href;
     const job: EmbeddedJob = { module, brokers };
     const script = new URL('./load/embedded.ts', import.meta.url);
     const result = await this.#workspace.work<EmbeddedResult>(script, job, EMBEDDED_DEADLINE_MS);
@@ -132,7 +141,8 @@ export class Varve implements System, Driver {
     };
   }
 
-  #module(name: string): string {
+  /** The file of an entry point, such as `cli/main`. */
+  module(name: string): string {
     return join(this.#root, this.#isBuilt ? `dist/${name}.js` : `src/${name}.ts`);
   }
 }

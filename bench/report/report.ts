@@ -119,6 +119,11 @@ function plotsOf({ scenario, rows }: Measured): Plot[] {
 const titles: Readonly<Record<SystemName, string>> = {
   varve: 'Varve',
   'varve-before': 'Varve before',
+  'varve-command': 'the command',
+  'varve-grpc': 'plain gRPC',
+  'varve-http': 'HTTP',
+  'varve-kafkajs': 'Varve by kafkajs',
+  'bare-grpc': 'a bare gRPC server',
   'varve-kafka': 'Varve by Kafka’s client',
   kafka: 'Kafka',
   'kafka-modern': 'Kafka with KIP-848 groups',

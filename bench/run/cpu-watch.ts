@@ -61,13 +61,19 @@ export function coresDuring(
 export const readCpuSeconds = (...pids: readonly number[]): number =>
   pids.reduce((sum, pid) => sum + cpuSecondsOf(readFileSync(`/proc/${pid}/stat`, 'utf8')), 0);
 
+/** The CPU time of this process, and of its children that have ended. Linux only. */
+export function readOwnCpuSeconds(): number {
+  const stat = readFileSync('/proc/self/stat', 'utf8');
+  return cpuSecondsOf(stat) + cpuSecondsOf(stat, 16);
+}
+
 /**
- * Of the text of `/proc/PID/stat`: its fields 14 and 15. The second is a name in brackets that may
- * hold anything.
+ * Of the text of `/proc/PID/stat`: the user time in this field, and the system time in the next. The
+ * second field is a name in brackets that may hold anything.
  */
-export function cpuSecondsOf(stat: string): number {
+export function cpuSecondsOf(stat: string, field = 14): number {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const [user, system] = [Number(fields[11]), Number(fields[12])];
+  const [user, system] = [Number(fields[field - 3]), Number(fields[field - 2])];
   if (!(user >= 0 && system >= 0)) throw new Error(`not the stat of a process: '${stat}'`);
   return (user + system) / TICKS_PER_SECOND;
 }

@@ -3,6 +3,8 @@ import { aims } from '../../../bench/aims.ts';
 import { commitMeasurement } from '../../../bench/commit-scenarios.ts';
 import { eventMeasurement } from '../../../bench/event-scenarios.ts';
 import { groupMeasurement } from '../../../bench/group-scenarios.ts';
+import { INPUT_NAMES } from '../../../bench/interfaces/inputs.ts';
+import { interfaceMeasurement } from '../../../bench/interfaces/scenarios.ts';
 import { latencyMetrics } from '../../../bench/load/latency-summary.ts';
 import { queueMeasurement } from '../../../bench/queue-scenarios.ts';
 import type { Scenario, SystemName } from '../../../bench/scenario.ts';
@@ -94,6 +96,12 @@ function metricsOf(scenario: Scenario): string[] {
         'rss_per_connection',
         ...namesOf(['ack', 'ack_alone'].flatMap((prefix) => latencyMetrics(prefix, summary))),
       ];
+    case 'interfaces': {
+      const cost = { operations: 1, seconds: 1, clientCpuSeconds: 1, nodeCpuSeconds: 1 };
+      return namesOf(
+        interfaceMeasurement(INPUT_NAMES.map((input) => ({ ...cost, input }))).metrics,
+      );
+    }
     case 'embedded':
       return ['first_ready', 'ready', 'all_ready', 'rss_per_broker'];
   }
@@ -125,7 +133,7 @@ describe('the table of scenarios', () => {
   });
 
   test('what is set against each other is measured by the same client, one after the other', () => {
-    for (const { systems, against = {} } of scenarios) {
+    for (const { systems, against = {} } of scenarios.filter(({ kind }) => kind !== 'interfaces')) {
       for (const [own, other] of Object.entries(against) as [SystemName, SystemName][]) {
         expect(own.replace(/^varve-(kafka)?/, '')).toBe(other.replace(/^kafka-?/, ''));
         expect(systems.indexOf(other)).toBe(systems.indexOf(own) + 1);

@@ -1,5 +1,6 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseArguments } from '../../../bench/arguments.ts';
+import { INTERFACES } from '../../../bench/interfaces/scenarios.ts';
 import { Workspace } from '../../../bench/run/workspace.ts';
 import { scenarios } from '../../../bench/scenarios.ts';
 import { systemsFor } from '../../../bench/systems.ts';
@@ -12,8 +13,8 @@ function namesFor(...argv: string[]): string[] {
 }
 
 describe('the systems of a run', () => {
-  test('without peers they are the limit and Varve', () => {
-    expect(namesFor()).toEqual(['limit', 'varve']);
+  test('without peers they are the limit, and Varve through each interface', () => {
+    expect(namesFor()).toEqual(['limit', ...INTERFACES]);
   });
 
   test('none is made ready that no scenario wants', () => {

@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
 import type { Timer } from '../../base/env/ports.ts';
 import { SHOWING_RECORDS } from '../../client/consumer/consumer-options.ts';
-import type { Client } from '../../client/main.ts';
+import type { Client, ConsumedBatch, RecordPlace } from '../../client/main.ts';
 import { addConnection, addLineFormat, type OptionsOf } from '../arguments/declare.ts';
 import { anyNumber, someText, startPosition, wholeNumber } from '../arguments/option-values.ts';
 import { clientPosition, START_POSITION_FORMS } from '../arguments/start-position.ts';
@@ -84,30 +84,17 @@ async function copyShare(
   context: CommandContext,
   client: Client,
 ): Promise<void> {
-  const { rack, maxRecords = Number.POSITIVE_INFINITY } = options;
+  const { rack } = options;
   const consumer = client.consumer({
     ...membership,
     topics: [topic],
     ...(rack === undefined ? {} : { rack }),
     signal: context.signal,
   });
-  const output = new ChunkedOutput(context.output);
-  const waiting = new WaitingNotice(topic, context);
-  const noteSchemas = schemaNotices(context.errors);
-  let left = maxRecords;
   try {
-    waiting.begin();
-    for await (const record of consumer) {
-      noteSchemas(record);
-      addLine(output, record, options);
-      // Flushed first: asking for the next record marks this one as processed.
-      await output.flush();
-      left--;
-      if (left === 0) consumer.stop();
-      waiting.begin();
-    }
+    // Leaving the loop does not mark its batch as processed, so the rest stays for the next member.
+    await print(topic, consumer.batches(), options, context, (last) => consumer.commit(last));
   } finally {
-    waiting.end();
     await consumer.close();
   }
 }
@@ -118,7 +105,7 @@ async function copyRecords(
   context: CommandContext,
   client: Client,
 ): Promise<void> {
-  const { partition, last, untilEnd, rack, maxRecords = Number.POSITIVE_INFINITY } = options;
+  const { partition, last, untilEnd, rack } = options;
   const { from = untilEnd ? 'earliest' : 'latest' } = options;
   const consumer = client.consumer({
     topics: [partition === undefined ? topic : { topic, partition }],
@@ -128,29 +115,43 @@ async function copyRecords(
     ...(rack === undefined ? {} : { rack }),
     signal: context.signal,
   });
+  try {
+    if (untilEnd) await checkStart(topic, options, client, context.signal);
+    await print(topic, consumer.batches(), options, context);
+  } finally {
+    await consumer.close();
+  }
+}
+
+/** Writes each batch before it asks for the next. `atLimit` gets the last of `--max-records`. */
+async function print(
+  topic: string,
+  batches: AsyncIterable<ConsumedBatch>,
+  options: ConsumeOptions,
+  context: CommandContext,
+  atLimit?: (last: RecordPlace) => Promise<void>,
+): Promise<void> {
+  const { untilEnd, maxRecords = Number.POSITIVE_INFINITY } = options;
   const output = new ChunkedOutput(context.output);
-  if (untilEnd) await checkStart(topic, options, client, context.signal);
   const waiting = new WaitingNotice(topic, context);
   const noteSchemas = schemaNotices(context.errors);
   let left = maxRecords;
   try {
     if (!untilEnd) waiting.begin();
-    for await (const batch of consumer.batches()) {
-      for (const record of batch.records) {
+    for await (const batch of batches) {
+      const records = batch.records.slice(0, left);
+      for (const record of records) {
         noteSchemas(record);
         addLine(output, record, options);
         if (output.isFull) await output.flush();
-        left--;
-        if (left === 0) break;
       }
-      // The records that have arrived are shown before we wait for more.
       await output.flush();
-      if (left === 0) break;
+      left -= records.length;
+      if (left === 0) return await atLimit?.(records.at(-1)!);
       if (!untilEnd) waiting.begin();
     }
   } finally {
     waiting.end();
-    await consumer.close();
   }
 }
 

@@ -19,7 +19,6 @@ import { formatBytes, formatCount, formatRate, Progress } from '../output/progre
 
 /** The largest message that a broker takes, unless its settings say otherwise. */
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
-/** Space, tab and carriage return. A JSON line of only these is skipped without an error. */
 /** Limits on unacknowledged lines. Above either, reading pauses. */
 const MAX_OPEN_LINES = 65_536;
 const MAX_OPEN_BYTES = 16 * 1024 * 1024;
@@ -278,10 +277,15 @@ class ProduceRun {
   /** Throws `LineError` if the line is not a valid record. */
   #recordOf(line: Uint8Array): ProducerRecord<Uint8Array, Uint8Array> {
     const { partition, format } = this.#options;
-    const place = { topic: this.#topic, ...(partition === undefined ? {} : { partition }) };
-    if (format === 'json') return { ...place, ...parseJsonRecord(line) };
-    if (this.#separator === undefined) return { ...place, value: line };
-    return { ...place, ...splitKey(line, this.#separator) };
+    const topic = this.#topic;
+    // Hot path: spreading would cost as much as the producer's work.
+    if (format === 'json') {
+      const { key, value, headers, timestampMs } = parseJsonRecord(line);
+      return { topic, partition, key, value, headers, timestampMs };
+    }
+    if (this.#separator === undefined) return { topic, partition, value: line };
+    const { key, value } = splitKey(line, this.#separator);
+    return { topic, partition, key, value };
   }
 
   #acknowledge(line: number, bytes: number, stored: RecordMetadata | Scheduled): void {

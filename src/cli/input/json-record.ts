@@ -1,11 +1,15 @@
 import { isUtf8 } from 'node:buffer';
-import type { ProducerRecord } from '../../client/main.ts';
 import type { RecordHeader } from '../../core/records/record.ts';
 import { parseTime } from '../arguments/start-position.ts';
 import { LineError } from './keyed-line.ts';
 
 /** A record without the place where it goes. */
-type PlacelessRecord = Omit<ProducerRecord<Uint8Array, Uint8Array>, 'topic' | 'partition'>;
+interface PlacelessRecord {
+  readonly key: Uint8Array | null;
+  readonly value: Uint8Array | null;
+  readonly headers: readonly RecordHeader[];
+  readonly timestampMs: number | undefined;
+}
 
 /** `partition` and `offset` say where the record was read, and do not decide where it goes. */
 const RECORD_FIELDS = new Set(
@@ -30,7 +34,7 @@ export function parseJsonRecord(line: Uint8Array): PlacelessRecord {
     key: bytesOf(fields, 'key') ?? null,
     value,
     headers: headersOf(headers),
-    ...(timestamp === undefined ? {} : { timestampMs: timeOf(timestamp) }),
+    timestampMs: timestamp === undefined ? undefined : timeOf(timestamp),
   };
 }
 
@@ -42,7 +46,7 @@ export function parseJson(line: Uint8Array): unknown {
   try {
     const json = JSON.parse(text);
     // The second way takes several times as long.
-    return isExact(json, true) || !INEXACT.test(text) ? json : JSON.parse(text, keepDigits);
+    return isExact(json, true) || keepsDigits(text) ? json : JSON.parse(text, keepDigits);
   } catch (error) {
     throw new LineError(`is not JSON: ${(error as Error).message}`, { cause: error });
   }
@@ -61,8 +65,13 @@ function isExact(json: unknown, isOutermost = false): boolean {
   return true;
 }
 
-/** A number that may come out with other digits than it went in. */
-const INEXACT = /\d{16}|\d[.eE]|-0/;
+/** Whether each number would be written as it stands. Digits in a string may count as a number. */
+function keepsDigits(text: string): boolean {
+  return (text.match(DOUBTFUL_NUMBER) ?? []).every((digits) => `${Number(digits)}` === digits);
+}
+
+/** A number that is no plain integer of at most 15 digits. */
+const DOUBTFUL_NUMBER = /(?<=[\s:,[])(?=-0|-?\d+[.eE]|-?\d{16})[\d.eE+-]+(?=[\s,}\]])/g;
 
 /** Keeps each number as it was written. */
 function keepDigits(_key: string, value: unknown, context?: { readonly source: string }): unknown {

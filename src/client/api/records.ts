@@ -25,9 +25,9 @@ export interface ProducerRecord<K, V> {
    * Sends the record to this partition, bypassing the partitioner. A record that was read, which
    * has an `offset`, goes where its key belongs. To choose its partition, leave `offset` out.
    */
-  readonly partition?: number;
+  readonly partition?: number | undefined;
   /** Ms since 1970; now, if not given. */
-  readonly timestampMs?: number | null;
+  readonly timestampMs?: number | null | undefined;
   /**
    * The record is dropped if one with the same key and id was stored within the topic's
    * `deduplication.window.ms`. 1 to 256 bytes. It needs a key, and no `partition` or `timestampMs`.

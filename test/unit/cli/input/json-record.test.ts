@@ -27,6 +27,19 @@ test('what consume prints is read as the record that it was', async () => {
   );
 });
 
+test('each number keeps its digits, wherever it stands', async () => {
+  const number = fc.stringMatching(/^-?(0|[1-9]\d{0,20})(\.\d{1,20})?([eE][+-]?\d{1,3})?$/);
+  const space = fc.constantFrom('', ' ', '\t ');
+  const value = fc.constantFrom('N', '[N]', '[1,N,"1.50 "]', '{"a":N}', '{"a":{"b":N,"c":0.5}}');
+  await fc.assert(
+    fc.property(value, number, space, space, (shape, digits, before, after) => {
+      const line = `{"value":${shape.replace('N', before + digits + after)}}`;
+      expect(String(parse(line).value)).toBe(shape.replace('N', digits));
+    }),
+    { numRuns: 2_000 },
+  );
+});
+
 test('only the value must be there', () => {
   expect(parse('{"value":"v"}')).toEqual({ key: null, value: Buffer.from('v'), headers: [] });
   expect(parse(' {"key":"k","value":null}\r')).toMatchObject({ value: null });

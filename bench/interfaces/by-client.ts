@@ -131,7 +131,7 @@ const readAll =
   ({ client, topic }: Scene, expected: number): Pass =>
   async () => {
     let count = 0;
-    for await (const _record of client.replay(topic)) count++;
+    for await (const _record of client.consumer({ topics: [topic], from: 'earliest', until: 'end' })) count++;
     demand('records', count, expected);
     return count;
   };

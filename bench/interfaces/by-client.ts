@@ -131,7 +131,8 @@ const readAll =
   ({ client, topic }: Scene, expected: number): Pass =>
   async () => {
     let count = 0;
-    for await (const _record of client.consumer({ topics: [topic], from: 'earliest', until: 'end' })) count++;
+    await using reader = client.consumer({ topics: [topic], from: 'earliest', until: 'end' });
+    for await (const _record of reader) count++;
     demand('records', count, expected);
     return count;
   };

@@ -55,11 +55,9 @@ const storedValueTarget: Target = {
   corpus: VALUES.map((value) => Buffer.from(value)),
   run(bytes) {
     const value = Buffer.from(bytes);
-    const line = formatResponse(
-      jsonMethod('Read').response,
-      { records: [{ key: value, value }] },
-      'json',
-    );
+    const response = { records: [{ key: value, value }] };
+    const written = formatResponse(jsonMethod('Read').response, response, 'json');
+    const line = Buffer.from(written).toString().slice(0, -1);
     ok(!/[\r\n]/.test(line), 'the answer has a line break');
     const [record] = JSON.parse(line).records;
     deepStrictEqual(Buffer.from(record.key ?? Buffer.from(record.keyBase64, 'base64')), value);

@@ -186,7 +186,7 @@ export class Gateway {
     cursorOf?: (request: Request) => Cursor | undefined,
   ): Handler<Request> {
     const node = this.#node;
-    return async (request, caller, bytes) => {
+    return async (request, caller, bytes, { encode }) => {
       try {
         const cursor = cursorOf?.(request);
         if (cursor !== undefined && cursor.node !== node.nodeId && !this.#isClosed) {
@@ -197,7 +197,7 @@ export class Gateway {
         const response = await this.#clients.use(caller, (client) =>
           serve({ node, caller, client }, request, cursor, bytes),
         );
-        return () => method.response.encode(response);
+        return () => encode?.(response as object) ?? method.response.encode(response);
       } catch (error) {
         throw responseTo(error);
       }

@@ -4,16 +4,14 @@ import type {
 } from '../../base/rpc/generated/varve/records/v1/records.ts';
 import type { ConnectError } from './connect-errors.ts';
 import type { Exchange } from './exchange.ts';
+import type { Formatted } from './json-responses.ts';
 import { EVENTS_TYPE } from './request-head.ts';
 
 /** Proxies end a connection that is silent for 30 or 60 seconds. */
 const KEEP_ALIVE_MS = 15_000;
 const RETRY_MS = 1_000;
 
-export interface EventSourceDeps {
-  read(request: ReadRequest): Promise<ReadResponse>;
-  format(response: ReadResponse): Promise<string>;
-}
+type Parts = readonly (string | Uint8Array)[];
 
 /**
  * Sends each response of `Read` as one event, whose id is its cursor. A client drops an event that
@@ -23,33 +21,32 @@ export interface EventSourceDeps {
 export async function streamEvents(
   exchange: Exchange,
   request: ReadRequest,
-  { read, format }: EventSourceDeps,
+  read: (request: ReadRequest) => Promise<Formatted<ReadResponse>>,
 ): Promise<never> {
   let cursor = `${exchange.request.headers['last-event-id'] || request.cursor}`;
   // The first event comes at once, so that a reader from the end has a position to resume at.
   // A negative wait must fail that first read, or an `EventSource` would connect for ever.
   let waitMs = Math.min(request.waitMs, 0);
-  const send = (text: string) => exchange.write(eventBytes(exchange, text));
+  const send = (parts: Parts) => exchange.write(eventBytes(exchange, parts));
   // A function of its own, so that no response stays in memory during the next wait.
-  const nextEvent = async (): Promise<string> => {
-    const response = await read({ ...request, cursor, waitMs });
+  const nextEvent = async (): Promise<Parts> => {
+    const { response, line } = await read({ ...request, cursor, waitMs });
     const isNews = waitMs === 0 || response.cursor !== cursor || response.records.length > 0;
-    const text = isNews ? `id: ${response.cursor}\ndata: ${await format(response)}\n\n` : ':\n\n';
     cursor = response.cursor;
     waitMs = request.waitMs || KEEP_ALIVE_MS;
-    return text;
+    return isNews ? [`id: ${cursor}\ndata: `, line, '\n'] : [':\n\n'];
   };
   for (;;) await nextEvent().then(send);
 }
 
 /** An `EventSource` connects again after this. It would give up for good after the status 503. */
 export function endEvents(exchange: Exchange, { json }: ConnectError): void {
-  exchange.end(eventBytes(exchange, `event: error\ndata: ${json}\n\n`));
+  exchange.end(eventBytes(exchange, [`event: error\ndata: ${json}\n\n`]));
 }
 
 /** Begins the response if this is its first event. */
-function eventBytes(exchange: Exchange, text: string): Buffer {
-  if (exchange.hasBegun) return Buffer.from(text);
+function eventBytes(exchange: Exchange, parts: Parts): Buffer {
+  if (exchange.hasBegun) return joined(parts);
   // A balancer should choose anew for the next stream.
   exchange.endKeepAlive();
   exchange.begin(200, {
@@ -57,5 +54,8 @@ function eventBytes(exchange: Exchange, text: string): Buffer {
     'cache-control': 'no-store, no-transform',
     'x-accel-buffering': 'no',
   });
-  return Buffer.from(`retry: ${RETRY_MS}\n${text}`);
+  return joined([`retry: ${RETRY_MS}\n`, ...parts]);
 }
+
+const joined = (parts: Parts): Buffer =>
+  Buffer.concat(parts.map((part) => (typeof part === 'string' ? Buffer.from(part) : part)));

@@ -11,7 +11,6 @@ import { TimeSlices } from '../../base/env/time-slices.ts';
 import { ANONYMOUS } from '../../base/model/caller.ts';
 import { ApiError, Errors } from '../../base/model/errors.ts';
 import { memoryOwnerOf } from '../../base/model/memory-pool.ts';
-import { recordMethods } from '../../base/rpc/api/record-service.ts';
 import { isOutcome } from '../../base/rpc/error-message.ts';
 import type { ReadRequest } from '../../base/rpc/generated/varve/records/v1/records.ts';
 import { STALL_TICKS, UnsentMessages } from '../../base/rpc/grpc/unsent-messages.ts';
@@ -31,7 +30,7 @@ import { endEvents, streamEvents } from './event-stream.ts';
 import { Exchange, type HttpLimits } from './exchange.ts';
 import { checkHost, checkOrigin } from './foreign-pages.ts';
 import { jsonOfQuery, parseRequest } from './json-requests.ts';
-import { formatResponse } from './json-responses.ts';
+import { type Formatted, formatResponse } from './json-responses.ts';
 import { JSON_TYPE, PROTO_TYPE, type RequestHead, readHead } from './request-head.ts';
 
 export interface HttpApiDeps {
@@ -95,7 +94,7 @@ export class HttpApi {
       const { status, headers, json } = error;
       if (exchange.hasBegun || (head?.wantsEvents && status === UNAVAILABLE))
         endEvents(exchange, error);
-      else exchange.respond(status, { ...headers, 'content-type': JSON_TYPE }, lineOf(json));
+      else exchange.respond(status, { ...headers, 'content-type': JSON_TYPE }, Buffer.from(`${json}\n`));
     } finally {
       this.#streams.delete(exchange);
     }
@@ -163,16 +162,10 @@ export class HttpApi {
   }
 
   async #respond(exchange: Exchange, head: RequestHead, context: CallContext): Promise<void> {
-    const { call, format, isProto } = head;
-    const request = isProto
-      ? toBytes(await this.#body(exchange, head))
-      : call.method.request.encode(await this.#parse(exchange, head));
-    const response = await this.#call(call.method.path, request, context);
+    const { call, isProto } = head;
     const body = isProto
-      ? response
-      : await this.#slices.run(() =>
-          lineOf(formatResponse(call.response, call.method.response.decode(response), format)),
-        );
+      ? await this.#call(call.method.path, toBytes(await this.#body(exchange, head)), context)
+      : (await this.#callInJson(head, await this.#parse(exchange, head), context)).line;
     const headers = { 'content-type': isProto ? PROTO_TYPE : JSON_TYPE };
     if (head.acceptsGzip && body.length >= MIN_GZIP_BYTES && exchange.tryHold(body.length)) {
       const options = { level: 1, chunkSize: ZLIB_CHUNK_BYTES };
@@ -182,18 +175,29 @@ export class HttpApi {
   }
 
   async #streamEvents(exchange: Exchange, head: RequestHead, context: CallContext): Promise<void> {
-    const { path, request, response } = recordMethods.read;
     const unwatch = context.admission!.watch((reason) => exchange.abort(reason));
     try {
-      await streamEvents(exchange, (await this.#parse(exchange, head)) as ReadRequest, {
-        read: async (next) =>
-          response.decode(await this.#call(path, request.encode(next), context)),
-        format: (result) =>
-          this.#slices.run(() => formatResponse(head.call.response, result, head.format)),
-      });
+      const request = (await this.#parse(exchange, head)) as ReadRequest;
+      await streamEvents(exchange, request, (next) => this.#callInJson(head, next, context));
     } finally {
       unwatch();
     }
+  }
+
+  async #callInJson<Response>(
+    { call: { method, response: schema }, format }: RequestHead,
+    request: object,
+    context: CallContext,
+  ): Promise<Formatted<Response>> {
+    let formatted: Formatted<Response> | undefined;
+    const encode = (response: object): Uint8Array => {
+      formatted = { response: response as Response, line: formatResponse(schema, response, format) };
+      return formatted.line;
+    };
+    const bytes = await this.#call(method.path, method.request.encode(request), { ...context, encode });
+    // The response of another node comes as protobuf.
+    if (formatted === undefined) await this.#slices.run(() => encode(method.response.decode(bytes)));
+    return formatted!;
   }
 
   #call(path: string, request: Uint8Array, context: CallContext): Promise<Uint8Array> {
@@ -248,5 +252,3 @@ export class HttpApi {
     });
   }
 }
-
-const lineOf = (json: string): Buffer => Buffer.from(`${json}\n`);

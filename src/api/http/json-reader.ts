@@ -19,8 +19,8 @@ const HEX_DIGITS = Int8Array.from({ length: 256 }, (_, byte) =>
  * Walks through JSON in UTF-8. Unlike `JSON.parse` it builds nothing unasked: a value keeps its
  * bytes, takes no memory, and is read in steps. It throws `CorruptError`.
  */
-export class JsonReader {
-  readonly #bytes: Buffer;
+export class JsonReader<Bytes extends Uint8Array = Buffer> {
+  readonly #bytes: Bytes;
   #at = 0;
   /** The brackets that the current value still has to close. */
   readonly #closings: string[] = [];
@@ -28,11 +28,11 @@ export class JsonReader {
   #expected = '';
 
   /** @param bytes valid UTF-8 */
-  constructor(bytes: Buffer) {
+  constructor(bytes: Bytes) {
     this.#bytes = bytes;
   }
 
-  static isJson(bytes: Buffer): boolean {
+  static isJson(bytes: Uint8Array): boolean {
     const reader = new JsonReader(bytes);
     return reader.#passValue(bytes.length) && reader.#isAtEnd() && isUtf8(bytes);
   }
@@ -61,7 +61,7 @@ export class JsonReader {
   }
 
   /** The next value, as it is written. It pauses after about every `stepBytes`. */
-  *source(stepBytes: number): Generator<0, Buffer, void> {
+  *source(this: JsonReader, stepBytes: number): Generator<0, Buffer, void> {
     this.#passSpace();
     const start = this.#at;
     for (;;) {
@@ -71,7 +71,7 @@ export class JsonReader {
     }
   }
 
-  string(): string {
+  string(this: JsonReader): string {
     this.#passSpace();
     const start = this.#at;
     if (!this.#passString()) throw this.#error();

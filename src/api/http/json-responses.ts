@@ -8,38 +8,71 @@ import {
   type Message,
   type Schema,
 } from './json-schema.ts';
+import { JsonWriter } from './json-writer.ts';
+
+export interface Formatted<Response> {
+  readonly response: Response;
+  /** The result of `formatResponse`. */
+  readonly line: Uint8Array;
+}
+
+/** Shared, as a response is written without a pause. */
+const writer = new JsonWriter();
 
 /**
- * A response as one line of JSON. It leaves out only a key or value that a record does not have.
+ * A response as one line of JSON, with its line break. It leaves out only a key or value that a
+ * record does not have.
  */
-export function formatResponse({ fields }: Schema, message: object, format: Format): string {
-  const members: string[] = [];
+export function formatResponse(schema: Schema, message: object, format: Format): Uint8Array {
+  return writer.line(() => writeMessage(schema, message as Message, format));
+}
+
+// Hot path: runs once per record.
+function writeMessage({ fields }: Schema, message: Message, format: Format): void {
+  let isFirst = true;
+  writer.character('{');
   for (const field of fields) {
-    const value = (message as Message)[field.name];
-    if (value !== undefined) members.push(formatMember(field, value, format));
+    const value = message[field.name];
+    if (value === undefined) continue;
+    if (!isFirst) writer.character(',');
+    isFirst = false;
+    if (field.type === 'bytes') {
+      writeBytes(field, value as Uint8Array, format);
+      continue;
+    }
+    writer.label(field.label);
+    if (field.isRepeated) writeList(field, value as unknown[], format);
+    else writeValue(field, value, format);
   }
-  return `{${members.join(',')}}`;
+  writer.character('}');
 }
 
-function formatMember(field: Field, value: unknown, format: Format): string {
-  if (value instanceof Uint8Array) return formatBytes(field, toBuffer(value), format);
-  if (!Array.isArray(value)) return `"${field.name}":${formatValue(field, value, format)}`;
-  return `"${field.name}":[${value.map((each) => formatValue(field, each, format)).join(',')}]`;
+function writeList(field: Field, values: readonly unknown[], format: Format): void {
+  writer.character('[');
+  for (let at = 0; at < values.length; at++) {
+    if (at > 0) writer.character(',');
+    writeValue(field, values[at], format);
+  }
+  writer.character(']');
 }
 
-function formatValue({ type }: Field, value: unknown, format: Format): string {
-  if (typeof type === 'object') return formatResponse(type, value as object, format);
-  if (type === 'string') return JSON.stringify((value as string).toWellFormed());
-  return type === 'int64' && format === 'base64' ? `"${value}"` : `${value}`;
+function writeValue({ type }: Field, value: unknown, format: Format): void {
+  if (typeof type === 'object') writeMessage(type, value as Message, format);
+  else if (type === 'string') writer.string(value as string);
+  else if (type === 'bool') writer.ascii(`${value}`);
+  else if (type === 'int64' && format === 'base64') writer.string(`${value}`);
+  else writer.integer(value as number);
 }
 
 /** Bytes that do not fit the format get another name. An error would block their reader for good. */
-function formatBytes({ name, isValue }: Field, bytes: Buffer, format: Format): string {
-  if (format === 'base64') return `"${name}":"${bytes.toString('base64')}"`;
+function writeBytes({ name, label, isValue }: Field, bytes: Uint8Array, format: Format): void {
   const asJson = isValue && format === 'json';
-  if (!(asJson ? JsonReader.isJson(bytes) : isUtf8(bytes)))
-    return `"${name}${BASE64_SUFFIX}":"${bytes.toString('base64')}"`;
-  // JSON has line breaks only between its tokens. They would end a server-sent event.
-  const text = bytes.toString();
-  return `"${name}":${asJson ? text.replace(/[\r\n]+/g, '') : JSON.stringify(text)}`;
+  if (format !== 'base64' && (asJson ? JsonReader.isJson(bytes) : isUtf8(bytes))) {
+    writer.label(label);
+    if (asJson) writer.json(bytes);
+    else writer.text(bytes);
+    return;
+  }
+  const suffix = format === 'base64' ? '' : BASE64_SUFFIX;
+  writer.ascii(`"${name}${suffix}":"${toBuffer(bytes).toString('base64')}"`);
 }

@@ -3,6 +3,7 @@ import { assert } from '../../base/model/assert.ts';
 import { RECORDS_PROTO, recordMethods } from '../../base/rpc/api/record-service.ts';
 import type { Method } from '../../base/rpc/method.ts';
 import { protoTypes } from '../../base/rpc/protobuf/proto-types.ts';
+import { type Label, labelOf } from './json-writer.ts';
 
 /** How keys and values stand in JSON. `base64` is protobuf's standard JSON. */
 export const FORMATS = ['text', 'json', 'base64'] as const;
@@ -19,6 +20,7 @@ const DEFAULTS = { string: '', bool: false, int32: 0, int64: 0, bytes: new Uint8
 
 export interface Field {
   readonly name: string;
+  readonly label: Label;
   readonly type: Scalar | Schema;
   readonly isRepeated: boolean;
   /** The value of a record, which the format `json` writes as JSON. */
@@ -47,6 +49,7 @@ function schemaOf(message: protobuf.Type): Schema {
     const scalar = type as Scalar;
     const field: Field = {
       name,
+      label: labelOf(name),
       type: resolvedType === null ? scalar : schemaOf(resolvedType as protobuf.Type),
       isRepeated: repeated,
       isValue: /^values?$/.test(name) && message.name !== 'Header',

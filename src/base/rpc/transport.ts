@@ -304,6 +304,8 @@ export interface CallContext {
   readonly roundTripMs?: (() => number) | undefined;
   /** Calls `left` once, when the response of a unary call has left the process, or never will. */
   readonly whenLeft?: ((left: () => void) => void) | undefined;
+  /** Encodes the response for a caller that does not want protobuf. A handler need not use it. */
+  readonly encode?: ((response: object) => Uint8Array) | undefined;
 }
 
 /**

@@ -1,9 +1,10 @@
+import { isUtf8 } from 'node:buffer';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { JsonReader } from '../../../../src/api/http/json-reader.ts';
 import { MAX_ENTRIES, parseRequest } from '../../../../src/api/http/json-requests.ts';
 import { formatResponse } from '../../../../src/api/http/json-responses.ts';
-import type { Format } from '../../../../src/api/http/json-schema.ts';
+import { FORMATS, type Format, type Schema } from '../../../../src/api/http/json-schema.ts';
 import { jsonMethod, parsed } from '../../../support/http-api.ts';
 
 const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth);
@@ -96,7 +97,86 @@ test.each<[Format, string | number[], string]>([
   ['base64', 'a', '"value":"YQ==","offset":"0"'],
 ])('with %s, the stored %j is %s', (format, value, members) => {
   const response = { records: [{ value: Buffer.from(value), offset: 0 }], warnings: [] };
-  expect(formatResponse(jsonMethod('Read').response, response, format)).toBe(
-    `{"records":[{${members}}],"warnings":[]}`,
-  );
+  expect(formatted('Read', response, format)).toBe(`{"records":[{${members}}],"warnings":[]}\n`);
+});
+
+function formatted(call: string, response: object, format: Format): string {
+  const line = formatResponse(jsonMethod(call).response, response, format);
+  expect(isUtf8(line)).toBe(true);
+  return Buffer.from(line).toString();
+}
+
+/** What `JSON.stringify` makes of the message, field by field. */
+function expected({ fields }: Schema, message: object, format: Format): string {
+  const members = fields.flatMap(({ name, type, isValue }) => {
+    const textOf = (value): string => {
+      if (Array.isArray(value)) return `[${value.map(textOf)}]`;
+      if (typeof type === 'object') return expected(type, value, format);
+      if (type === 'int64' && format === 'base64') return `"${value}"`;
+      return JSON.stringify(type === 'string' ? value.toWellFormed() : value);
+    };
+    if (message[name] === undefined) return [];
+    if (type !== 'bytes') return `"${name}":${textOf(message[name])}`;
+    const bytes = Buffer.from(message[name]);
+    if (format === 'base64') return `"${name}":"${bytes.toString('base64')}"`;
+    const asJson = isValue && format === 'json';
+    if (!(asJson ? JsonReader.isJson(bytes) : isUtf8(bytes)))
+      return `"${name}Base64":"${bytes.toString('base64')}"`;
+    return `"${name}":${asJson ? `${bytes}`.replace(/[\r\n]/g, '') : JSON.stringify(`${bytes}`)}`;
+  });
+  return `{${members}}`;
+}
+
+const texts = fc.oneof(
+  fc.string({ unit: 'binary' }),
+  fc.string({ unit: fc.constantFrom(...'a"\\/\0\b\t\n\r\x1f\x7f\x80é\u2028\ufeff😀', '\ud83d', '\ude00') }),
+);
+const SCALARS = {
+  string: texts,
+  bool: fc.boolean(),
+  int32: fc.integer(),
+  int64: fc.oneof(
+    fc.maxSafeInteger(),
+    fc.tuple(fc.nat(15), fc.integer({ min: -1, max: 1 })).map(([power, step]) => 10 ** power + step),
+  ),
+  bytes: fc.oneof(
+    fc.uint8Array(),
+    fc
+      .oneof(texts, fc.json(), fc.jsonValue().map((value) => JSON.stringify(value, null, '\r\t ')))
+      .map((text) => Buffer.from(text)),
+  ),
+};
+
+function messages({ fields, defaults }: Schema): fc.Arbitrary<object> {
+  const members = fields.map(({ name, type, isRepeated }) => {
+    const one: fc.Arbitrary<unknown> = typeof type === 'object' ? messages(type) : SCALARS[type];
+    if (isRepeated) return [name, fc.array(one, { maxLength: 3 })];
+    return [name, defaults[name] === undefined ? fc.option(one, { nil: undefined }) : one];
+  });
+  return fc.record(Object.fromEntries(members));
+}
+
+test.for(['Send', 'Append', 'Read', 'Consume', 'Take'])(
+  'a response of %s is what JSON.stringify writes, also after a trip through protobuf',
+  async (call) => {
+    const { response: schema, method } = jsonMethod(call);
+    const { encode, decode } = method.response;
+    const property = fc.property(messages(schema), fc.constantFrom(...FORMATS), (message, format) => {
+      const line = formatted(call, message, format);
+      expect(line).toBe(`${expected(schema, message, format)}\n`);
+      expect(line).toMatch(/^[^\r\n]+\n$/);
+      JSON.parse(line);
+      // Only warnings may quote what is not well-formed, and protobufjs has its own way with that.
+      if (call !== 'Append') expect(formatted(call, decode(encode(message)), format)).toBe(line);
+    });
+    await fc.assert(property, { seed: 1, numRuns: 300 });
+  },
+);
+
+test('a response may outgrow the memory of the writer, and the next one does not change it', () => {
+  const { response: schema } = jsonMethod('Read');
+  const response = { records: [{ value: Buffer.alloc(2 ** 20, '\0a') }], cursor: 'c' };
+  const lines = [response, response, {}].map((each) => formatResponse(schema, each, 'text'));
+  for (const line of lines.slice(0, 2))
+    expect(`${Buffer.from(line)}` === `${expected(schema, response, 'text')}\n`).toBe(true);
 });

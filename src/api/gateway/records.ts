@@ -13,6 +13,8 @@ import type { NeedsPermit, ResponsePermit } from './response-permit.ts';
 export const USUAL_LIMIT = 500;
 /** A response ends with the record that passes this size. gRPC's clients take 4 MiB by default. */
 export const RESPONSE_BYTES: number = 1024 * 1024;
+/** A larger batch begins a response, as its record might not fit into those 4 MiB behind others. */
+const LARGE_BATCH_BYTES = 2 * RESPONSE_BYTES;
 const NO_HEADERS: Record['headers'] = [];
 
 /** At least what a record takes in a response. */
@@ -32,11 +34,14 @@ export class RecordCache {
   #fetcher!: Fetcher;
   #source!: BatchSource;
   #puller: RecordPuller<Uint8Array, Uint8Array> | undefined;
+  readonly #decoder = new RecordDecoder<Uint8Array, Uint8Array>({}, MAX_DECOMPRESSED_BYTES);
   #failure: Failure | undefined;
   /** The permit of the call that takes records. */
   #permit: ResponsePermit | undefined;
-  /** The next batch, while it waits for a permit. */
+  /** The next batch, while it waits for a permit or for the next response. */
   #next: FetchedBatch | undefined;
+  /** The response that is being made has records. */
+  #hasRecords = false;
   /** The memory that the last response and the rest of its batch keep. */
   #responseBytes = 0;
   /** The batch that is being read, after those that have ended within the last response. */
@@ -55,7 +60,7 @@ export class RecordCache {
 
   get heldBytes(): number {
     const { buffer } = this.#fetcher;
-    return buffer.bytes + (this.#next?.batch.sizeInBytes ?? 0) + this.#responseBytes;
+    return buffer.bytes + (this.#next ? contentBytesOf(this.#next) : 0) + this.#responseBytes;
   }
 
   /** The next records, or none until `changed`. An error is thrown after the records before it. */
@@ -91,7 +96,7 @@ export class RecordCache {
   #begin(): RecordPuller<Uint8Array, Uint8Array> {
     // A visit takes a whole batch here, as a permit covers only one.
     const source = { ...this.#source, putBack: undefined, take: () => this.#takeBatch() };
-    return new RecordPuller(source, new RecordDecoder({}, MAX_DECOMPRESSED_BYTES));
+    return new RecordPuller(source, this.#decoder);
   }
 
   #takeBatch(): FetchedBatch | undefined {
@@ -101,7 +106,7 @@ export class RecordCache {
     const next = kept && kept.generation === kept.reader.generation ? kept : this.#source.take();
     if (next === undefined) return undefined;
     this.queue.learnSize(next);
-    if (!this.#permit!.tryTake(responseBytesOf(next))) {
+    if (!this.#permit!.tryTake(responseBytesOf(next)) || this.#mustWait(next)) {
       this.#next = next;
       return undefined;
     }
@@ -109,11 +114,18 @@ export class RecordCache {
     return next;
   }
 
+  #mustWait(next: FetchedBatch): boolean {
+    if (!this.#hasRecords) return false;
+    next.cursor ??= this.#decoder.cursorOf(next.batch, next.reader);
+    return contentBytesOf(next) > LARGE_BATCH_BYTES;
+  }
+
   #pull(limit: number): Record[] {
     this.#puller ??= this.#begin();
     this.#opened = this.#opened.slice(-1);
     const records: Record[] = [];
     let bytes = 0;
+    this.#hasRecords = false;
     try {
       while (records.length < limit && bytes < RESPONSE_BYTES && this.#failure === undefined) {
         // Only a schema makes a puller asynchronous.
@@ -121,6 +133,7 @@ export class RecordCache {
         if (pulled === undefined) break;
         const record = recordOf(pulled);
         records.push(record);
+        this.#hasRecords = true;
         bytes += sizeOf(record);
       }
     } catch (error) {
@@ -136,6 +149,9 @@ export class RecordCache {
     return records;
   }
 }
+
+const contentBytesOf = (fetched: FetchedBatch): number =>
+  decompressedBytesOf(fetched) || fetched.batch.sizeInBytes;
 
 /** Nothing tells how large a compressed batch will be, so its permit grows afterwards. */
 const responseBytesOf = ({ batch }: FetchedBatch): number =>

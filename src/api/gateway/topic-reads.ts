@@ -26,7 +26,6 @@ import {
 } from './call.ts';
 import { endsOf, timeOf, timesOf } from './read-range.ts';
 import { type SeenTo, seenAfter } from './read-tombstones.ts';
-import { USUAL_LIMIT } from './records.ts';
 import type { NeedsPermit } from './response-permit.ts';
 import type { Sessions } from './sessions.ts';
 import { invalid, recreated } from './statuses.ts';
@@ -57,7 +56,7 @@ export class TopicReads {
     given: TopicCursor | undefined,
   ): Promise<ReadResponse> {
     const { node, caller } = call;
-    const limit = bound('limit', request.limit, USUAL_LIMIT, MAX_RECORDS);
+    const limit = bound('limit', request.limit, MAX_RECORDS, MAX_RECORDS);
     const waitMs = bound('wait_ms', request.waitMs, 0, MAX_WAIT_MS);
     const start = await startOf(call, request, given);
     const copy = node.movedTo(request.topic);

@@ -94,7 +94,12 @@ export class HttpApi {
       const { status, headers, json } = error;
       if (exchange.hasBegun || (head?.wantsEvents && status === UNAVAILABLE))
         endEvents(exchange, error);
-      else exchange.respond(status, { ...headers, 'content-type': JSON_TYPE }, Buffer.from(`${json}\n`));
+      else
+        exchange.respond(
+          status,
+          { ...headers, 'content-type': JSON_TYPE },
+          Buffer.from(`${json}\n`),
+        );
     } finally {
       this.#streams.delete(exchange);
     }
@@ -191,12 +196,19 @@ export class HttpApi {
   ): Promise<Formatted<Response>> {
     let formatted: Formatted<Response> | undefined;
     const encode = (response: object): Uint8Array => {
-      formatted = { response: response as Response, line: formatResponse(schema, response, format) };
+      formatted = {
+        response: response as Response,
+        line: formatResponse(schema, response, format),
+      };
       return formatted.line;
     };
-    const bytes = await this.#call(method.path, method.request.encode(request), { ...context, encode });
+    const bytes = await this.#call(method.path, method.request.encode(request), {
+      ...context,
+      encode,
+    });
     // The response of another node comes as protobuf.
-    if (formatted === undefined) await this.#slices.run(() => encode(method.response.decode(bytes)));
+    if (formatted === undefined)
+      await this.#slices.run(() => encode(method.response.decode(bytes)));
     return formatted!;
   }
 

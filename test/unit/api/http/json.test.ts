@@ -129,7 +129,9 @@ function expected({ fields }: Schema, message: object, format: Format): string {
 
 const texts = fc.oneof(
   fc.string({ unit: 'binary' }),
-  fc.string({ unit: fc.constantFrom(...'a"\\/\0\b\t\n\r\x1f\x7f\x80é\u2028\ufeff😀', '\ud83d', '\ude00') }),
+  fc.string({
+    unit: fc.constantFrom(...'a"\\/\0\b\t\n\r\x1f\x7f\x80é\u2028\ufeff😀', '\ud83d', '\ude00'),
+  }),
 );
 const SCALARS = {
   string: texts,
@@ -137,12 +139,18 @@ const SCALARS = {
   int32: fc.integer(),
   int64: fc.oneof(
     fc.maxSafeInteger(),
-    fc.tuple(fc.nat(15), fc.integer({ min: -1, max: 1 })).map(([power, step]) => 10 ** power + step),
+    fc
+      .tuple(fc.nat(15), fc.integer({ min: -1, max: 1 }))
+      .map(([power, step]) => 10 ** power + step),
   ),
   bytes: fc.oneof(
     fc.uint8Array(),
     fc
-      .oneof(texts, fc.json(), fc.jsonValue().map((value) => JSON.stringify(value, null, '\r\t ')))
+      .oneof(
+        texts,
+        fc.json(),
+        fc.jsonValue().map((value) => JSON.stringify(value, null, '\r\t ')),
+      )
       .map((text) => Buffer.from(text)),
   ),
 };
@@ -161,14 +169,18 @@ test.for(['Send', 'Append', 'Read', 'Consume', 'Take'])(
   async (call) => {
     const { response: schema, method } = jsonMethod(call);
     const { encode, decode } = method.response;
-    const property = fc.property(messages(schema), fc.constantFrom(...FORMATS), (message, format) => {
-      const line = formatted(call, message, format);
-      expect(line).toBe(`${expected(schema, message, format)}\n`);
-      expect(line).toMatch(/^[^\r\n]+\n$/);
-      JSON.parse(line);
-      // Only warnings may quote what is not well-formed, and protobufjs has its own way with that.
-      if (call !== 'Append') expect(formatted(call, decode(encode(message)), format)).toBe(line);
-    });
+    const property = fc.property(
+      messages(schema),
+      fc.constantFrom(...FORMATS),
+      (message, format) => {
+        const line = formatted(call, message, format);
+        expect(line).toBe(`${expected(schema, message, format)}\n`);
+        expect(line).toMatch(/^[^\r\n]+\n$/);
+        JSON.parse(line);
+        // Only warnings may quote what is not well-formed, and protobufjs has its own way with that.
+        if (call !== 'Append') expect(formatted(call, decode(encode(message)), format)).toBe(line);
+      },
+    );
     await fc.assert(property, { seed: 1, numRuns: 300 });
   },
 );

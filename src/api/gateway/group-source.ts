@@ -15,6 +15,7 @@ import type { NeedsPermit, ResponsePermit } from './response-permit.ts';
 import { invalid } from './statuses.ts';
 
 const MAX_TOPICS = 1_000;
+const GROWN_LIMIT = 4_000;
 /** A new record waits for what was fetched before it, so a member's first fetch is small. */
 const SMALL_RECORD_BYTES = 128;
 
@@ -30,6 +31,7 @@ export function groupOf(call: Call, request: ConsumeRequest): Subject {
     name: `group ${request.group}`,
     topics,
     usualLimit: USUAL_LIMIT,
+    grownLimit: GROWN_LIMIT,
     maxLimit: MAX_RECORDS,
     minWaitMs: 0,
     isExclusive: true,

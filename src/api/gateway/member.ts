@@ -49,6 +49,8 @@ export interface MemberRequest {
   readonly serial: number;
   readonly failed: readonly FailedJob[];
   readonly limit: number;
+  /** What `limit` may grow to while the caller is quick. */
+  readonly grownLimit: number;
   readonly waitMs: number;
   readonly leaseMs: number;
   readonly extend: boolean;
@@ -84,6 +86,12 @@ export interface Response {
 const DOUBTFUL_LEASE_MS = 2_000;
 /** With a permit or after an eviction, a call waits so long for its records, whatever its `wait_ms`. */
 const DUE_MS = 2_000;
+
+/**
+ * A default limit grows only as far as the caller has finished records in this part of its lease.
+ * The rest is the margin for a caller that turns slow.
+ */
+const GROWN_LEASE_SHARE = 1 / 120;
 
 const LOST =
   'records of the last answer may have gone to others, as a leader or a right has changed';
@@ -125,6 +133,8 @@ export class Member implements Session {
    * lease.
    */
   #window: number;
+  /** The number of records that the caller's pace would allow. It at most doubles at a time. */
+  #pacedLimit = 0;
   #leaseMs = 0;
   #leaseEndMs = 0;
   #lease: Timer | undefined;
@@ -166,7 +176,7 @@ export class Member implements Session {
     const { serial } = request;
     const isRepeat = this.#isRepeat(serial);
     const isGivenBack = isRepeat && serial > this.#finished;
-    if (!isRepeat && !request.extend) this.#finish(request.failed);
+    if (!isRepeat && !request.extend) this.#finish(request);
     this.#leaseMs = request.leaseMs;
     this.#lease?.cancel();
     this.#calls++;
@@ -234,10 +244,13 @@ export class Member implements Session {
     );
   }
 
-  #finish(failed: readonly FailedJob[]): void {
+  #finish({ failed, leaseMs }: MemberRequest): void {
     if (this.#unfinished === 0) return;
     this.#source.finish(failed);
-    const isQuick = this.#node.env.clock.monotonicMs() - this.#answeredMs < this.#leaseMs / 4;
+    const ms = this.#node.env.clock.monotonicMs() - this.#answeredMs;
+    const inTime = Math.floor((this.#unfinished * GROWN_LEASE_SHARE * leaseMs) / ms);
+    this.#pacedLimit = Math.min(inTime, Math.max(this.#pacedLimit, 2 * this.#unfinished));
+    const isQuick = ms < this.#leaseMs / 4;
     if (isQuick && this.#unfinished === this.#window) this.#window *= 2;
     this.#finished = this.#serial;
     this.#unfinished = 0;
@@ -255,9 +268,10 @@ export class Member implements Session {
   }
 
   async #poll(
-    { serial, limit, waitMs, onlyJoins }: MemberRequest,
+    { serial, limit: least, grownLimit, waitMs, onlyJoins }: MemberRequest,
     { caller: { signal }, permit }: ReadCall,
   ): Promise<Response> {
+    const limit = Math.max(least, Math.min(grownLimit, this.#pacedLimit));
     const { clock } = this.#node.env;
     let dueMs: number | undefined;
     for (const untilMs = clock.monotonicMs() + (onlyJoins ? 0 : waitMs); ;) {

@@ -20,6 +20,8 @@ export interface Subject {
   readonly name: string;
   readonly topics: readonly string[];
   readonly usualLimit: number;
+  /** What `usualLimit` grows to for a quick caller. */
+  readonly grownLimit: number;
   readonly maxLimit: number;
   readonly minWaitMs: number;
   /** A member keeps its share from the others, also while it has no records in hand. */
@@ -239,7 +241,8 @@ function checked(request: Request, subject: Subject, serial: number): MemberRequ
   if (cursor === '' && (extend || failed.length > 0))
     throw invalid(`${extend ? 'extend' : 'failed'} needs the cursor of the last answer`);
   const limit = bound('limit', request.limit, subject.usualLimit, subject.maxLimit);
+  const grownLimit = request.limit === 0 ? subject.grownLimit : limit;
   const askedMs = bound('wait_ms', request.waitMs, USUAL_WAIT_MS, MAX_WAIT_MS);
   const waitMs = Math.max(askedMs, subject.minWaitMs);
-  return { serial, failed, limit, waitMs, leaseMs, extend, leave, onlyJoins: false };
+  return { serial, failed, limit, grownLimit, waitMs, leaseMs, extend, leave, onlyJoins: false };
 }

@@ -40,6 +40,7 @@ export function queueOf(call: Call, request: TakeRequest, suspects: CallerSuspec
     name: `queue ${queue}`,
     topics: [],
     usualLimit: 1,
+    grownLimit: 1,
     maxLimit: MAX_JOBS,
     minWaitMs: MIN_WAIT_MS,
     isExclusive: false,
@@ -188,10 +189,12 @@ class QueueSource implements Source {
         throw new Moved(nodeId);
       }
       const { record, topic, partition, attempt } = delivery.job;
-      const job = { ...record, topic, partition, attempt, jobId: ++this.#lastId };
+      const { key, value, headers, timestampMs, offset } = record;
+      const jobId = ++this.#lastId;
+      const job = { key, value, headers, timestampMs, offset, topic, partition, attempt, jobId };
       // Only the response keeps the content, so that the node can drop it during the job.
       delivery.dropContent();
-      this.#inHand.set(job.jobId, delivery);
+      this.#inHand.set(jobId, delivery);
       jobs.push(job);
       this.#bytesInHand += sizeOf(job);
     }

@@ -74,3 +74,52 @@ test.for([
     expect(evictions.mock.calls.length).toBeLessThanOrEqual(mostEvictions);
   },
 );
+
+test('without a limit, `Read` fills its response', async () => {
+  const { ask } = await withBacklog({ batches: 2, each: 1_500, bytes: 20 });
+  expect((await ask('read')).records).toHaveLength(3_000);
+});
+
+test('small records do not push a large one past the 4 MiB that gRPC takes', async () => {
+  const { root, run, drain } = await gatewayWorld(1, {
+    nodes: 1,
+    settings: { 'message.max.bytes': '5000000' },
+  });
+  const producer = root.producer({ batchBytes: 2 ** 19, compression: 'gzip' });
+  await run(producer.sendBatch(Array(3_000).fill({ topic: 't', value: Buffer.alloc(200) })));
+  await run(producer.send({ topic: 't', value: Buffer.alloc(3_800_000) }));
+  expect((await drain('read')).values).toHaveLength(3_001);
+});
+
+test.for([
+  { what: 'grows for a quick caller', msOf: () => 0, sizes: [500, 1_000, 2_000, 4_000, 4_000] },
+  { what: 'stays for a slow one', msOf: () => 50, sizes: [500, 500, 500] },
+  { what: 'falls at once', msOf: (call) => (call === 1 ? 5 : 0), sizes: [500, 1_000, 500, 1_000] },
+  { what: 'is not that of a request', msOf: () => 0, limit: 500, sizes: [500, 500, 500] },
+])('the default limit of `Consume` $what', async ({ msOf, limit, sizes }) => {
+  const { ask, pass } = await withBacklog({ batches: 1, each: 12_000, bytes: 16 });
+  let cursor = '';
+  for (const [call, size] of sizes.entries()) {
+    const response = await ask('consume', { cursor, limit });
+    expect([response.records.length, response.warnings]).toEqual([size, []]);
+    cursor = response.cursor;
+    await pass(size * msOf(call));
+  }
+});
+
+test('a quick caller that turns slow is warned once, and gets through', async () => {
+  const { ask, pass } = await withBacklog({ batches: 1, each: 3_500, bytes: 16 });
+  const [finished, warnings] = [new Set<number>(), [] as string[]];
+  for (let cursor = '', call = 0; ; call++) {
+    const response = await ask('consume', { cursor, leaseMs: 12_000 });
+    warnings.push(...response.warnings);
+    if (response.records.length === 0) break;
+    for (const { offset } of response.records) finished.add(offset);
+    await pass(call < 2 ? 0 : 10 * response.records.length);
+    cursor = response.cursor;
+  }
+  expect([finished.size, warnings]).toEqual([
+    3_500,
+    [expect.stringContaining('lease has run out')],
+  ]);
+});

@@ -44,7 +44,7 @@ const terms = {
   producerIn: () => ({ id: 1, epoch: 0, baseSequence: 0 }),
   batchBytes: 1_000_000,
   hasId: true,
-  namePrefix: 'a',
+  nameOf: (index) => `a.${index}`,
   nowMs: 1,
 };
 

@@ -155,7 +155,7 @@ export class Gateway {
       const permit = new ResponsePermit(memory, caller, topicOf(request), this.#stopped.signal);
       const read = this.#handler(
         method,
-        (call, _, cursor) => serve({ ...call, permit }, request, cursor),
+        ({ node, client }, _, cursor) => serve({ node, caller, client, permit }, request, cursor),
         cursorOf,
       );
       try {

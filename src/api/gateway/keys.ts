@@ -48,10 +48,12 @@ export async function append(call: Call, request: AppendRequest): Promise<Append
     throw invalid(
       'the request has no id; give a new one, such as a UUID, and keep it for each repeat',
     );
+  const { timeoutMs, signal } = writeLimits(call);
   const { written, versions } = await Append.run(keyed, [change], {
     id: request.id || undefined,
     headers: request.headers.map(({ key, value = null }) => ({ key, value })),
-    ...writeLimits(call),
+    timeoutMs,
+    signal,
   });
   const version = versions.get(key.name)!;
   // The expected version tells nothing: a command that is handled again has read its own event.
@@ -123,12 +125,12 @@ export async function readKey(
     seenOf(request, subject, isTable) ??
     (await keyed.page(key, { limit: 1, announceAboveBytes }, { signal })).version ??
     NO_VERSION;
-  const query = { after: seen === NO_VERSION ? undefined : seen, limit };
+  const after = seen === NO_VERSION ? undefined : seen;
   const limits = { signal, timeoutMs: maxWaitMs + TIMEOUT_MS };
-  let page = await keyed.page(key, { ...query, maxWaitMs, announceAboveBytes }, limits);
+  let page = await keyed.page(key, { after, limit, maxWaitMs, announceAboveBytes }, limits);
   if (page.announcedBytes !== undefined) {
     await call.permit.take(page.announcedBytes);
-    page = await keyed.page(key, query, { signal, timeoutMs: TIMEOUT_MS });
+    page = await keyed.page(key, { after, limit }, { signal, timeoutMs: TIMEOUT_MS });
   }
   // A caller that appends after only a part of the events must meet a conflict.
   const version = page.more ? page.records.at(-1)!.offset : (page.version ?? NO_VERSION);
@@ -138,16 +140,23 @@ export async function readKey(
     : page.records;
   return {
     records: found.map(
-      (record): Record => ({
-        ...record,
+      ({ value, headers, timestampMs, offset }): Record => ({
         key: bytes,
+        value,
+        headers,
+        timestampMs,
+        offset,
         topic,
         partition: page.partition,
         attempt: 0,
         jobId: 0,
       }),
     ),
-    cursor: keyCursor.write({ ...subject, version: isTable ? version : Math.max(seen, version) }),
+    cursor: keyCursor.write({
+      topic: subject.topic,
+      key: subject.key,
+      version: isTable ? version : Math.max(seen, version),
+    }),
     warnings: [],
     version,
     erased: seen !== NO_VERSION && (page.erasedVersion ?? NO_VERSION) > seen,

@@ -130,8 +130,8 @@ class QueueSource implements Source {
   #bytesInHand = 0;
   /** The size of the jobs that wait for a permit. */
   #bytesWaiting = 0;
-  /** The confirmations of the jobs that were finished last. */
-  #confirmations: readonly Promise<void>[] = [];
+  /** The jobs that were finished last. */
+  #finished: readonly Delivery[] = [];
   #lastId = 0;
   /**
    * Brokers count jobs, not bytes. This many would fill a response, by the size of the last ones.
@@ -225,14 +225,8 @@ class QueueSource implements Source {
   finish(failed: readonly FailedJob[]): void {
     const failures = outcomesOf(failed, this.#inHand);
     for (const [jobId, outcome] of failures) this.#inHand.get(jobId)!.settle(outcome);
-    this.#confirmations = Array.from(this.#inHand.values(), (delivery) => {
-      this.#worker.finish(delivery, AcknowledgeType.accept);
-      // A worker that has failed has given the job back, which finishes nothing.
-      const { type = AcknowledgeType.release } = delivery;
-      return delivery.confirmation(
-        type === AcknowledgeType.release ? AcknowledgeType.accept : type,
-      );
-    });
+    this.#finished = [...this.#inHand.values()];
+    for (const delivery of this.#finished) this.#worker.finish(delivery, AcknowledgeType.accept);
     [this.#inHand, this.locks] = [new Map(), []];
   }
 
@@ -268,6 +262,12 @@ class QueueSource implements Source {
       worker.finish(delivery, type, 'the worker has left during the job');
     worker.stop();
     await worker.closed;
-    await Promise.all(this.#confirmations);
+    await Promise.all(this.#finished.map(confirmationOf));
   }
+}
+
+function confirmationOf(delivery: Delivery): Promise<void> {
+  // A worker that has failed has given the job back, which finishes nothing.
+  const { type = AcknowledgeType.release } = delivery;
+  return delivery.confirmation(type === AcknowledgeType.release ? AcknowledgeType.accept : type);
 }

@@ -25,8 +25,8 @@ export interface SendTerms {
   producerIn(partition: number): BatchProducer;
   /** The caller may send all batches again. */
   readonly hasId: boolean;
-  /** Begins the names of delayed records that have none. */
-  readonly namePrefix: string;
+  /** Names a delayed record that has no name. */
+  nameOf(index: number): string;
   readonly nowMs: number;
 }
 
@@ -61,7 +61,10 @@ const MAX_DELAYED_PARTS = 4_000;
 const MAX_BATCHES = 100;
 
 /** Checks the records, and turns them into the batches that each attempt sends alike. Pure. */
-export function planSend({ topic, records }: messages.SendRequest, terms: SendTerms): SendPlan {
+export function planSend(
+  { topic, records }: Omit<messages.SendRequest, 'id'>,
+  terms: SendTerms,
+): SendPlan {
   checkRecordCount(records);
   const { partitionCount, keyless, nowMs } = terms;
   const byPartition = new Map<number, PlacedRecord[]>();
@@ -76,7 +79,7 @@ export function planSend({ topic, records }: messages.SendRequest, terms: SendTe
       const mistake = secondsMistake('at_ms', atMs, nowMs);
       if (mistake !== undefined) throw invalid(mistake);
       const fixed = key === null ? partition : record.partition;
-      delayed.push(entryOf(record, fixed, scheduleId || `${terms.namePrefix}.${index}`));
+      delayed.push(entryOf(record, fixed, scheduleId || terms.nameOf(index)));
       return position;
     }
     const headers = record.headers.map(({ key, value = null }) => ({ key, value }));

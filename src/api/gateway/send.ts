@@ -103,7 +103,7 @@ export class Sends {
     if (hasDeduplicationIds(request)) return await sendDeduplicated(call, topic, request);
     // The salt of the id is in these bytes, so nobody else can test a guess of the records.
     if (id !== undefined)
-      return await store(call, topic, request, { ...id, fingerprint: crc32c(bytes) }, id);
+      return await store(call, topic, request, { fingerprint: crc32c(bytes), ...id }, id);
     const own = this.#spare.pop() ?? (await firstSerial(call));
     let isSpent = own.serial === MAX_SERIAL;
     try {
@@ -128,20 +128,14 @@ async function store(
   const { clock, random } = call.node.env;
   const { serial, fingerprint } = own;
   const count = topic.partitions.length;
-  const terms = {
-    keyless: id
-      ? (id.producerId + id.serial) % id.partitions
-      : new StickyPartitioner(random).pick(
-          null,
-          count,
-          (at) => topic.partitions[at]!.leaderId >= 0,
-        ),
-    // If the limit has sunk since the id was given, no leader takes the larger batches.
-    batchBytes: Math.min(id?.batchBytes ?? BATCH_BYTES, batchBytesOf(call, topic)),
-    hasId: id !== undefined,
-    namePrefix: `${own.salt.toString(36)}.${serial}`,
-    nowMs: clock.wallMs(),
-  };
+  const keyless = id
+    ? (id.producerId + id.serial) % id.partitions
+    : new StickyPartitioner(random).pick(null, count, (at) => topic.partitions[at]!.leaderId >= 0);
+  // If the limit has sunk since the id was given, no leader takes the larger batches.
+  const batchBytes = Math.min(id?.batchBytes ?? BATCH_BYTES, batchBytesOf(call, topic));
+  const hasId = id !== undefined;
+  const nameOf = (index: number): string => `${own.salt.toString(36)}.${serial}.${index}`;
+  const nowMs = clock.wallMs();
   const hasKeys = request.records.some(({ key, partition }) => key && partition === undefined);
   /** Of the partitions that have a part of the request. */
   const nextSequences = new Map<number, number>();
@@ -161,10 +155,11 @@ async function store(
       epoch: serial,
       baseSequence: nextSequences.get(partition) ?? first,
     });
-    const plan = planSend({ ...request, records }, { ...terms, partitionCount, producerIn });
+    const terms = { partitionCount, keyless, batchBytes, producerIn, hasId, nameOf, nowMs };
+    const plan = planSend({ topic: request.topic, records }, terms);
     checkSizes(call, topic, plan);
     if (plan.delayed.length > 0) await schedule(call, topic, plan, own);
-    const refused = await produce(call, topic, plan, hasKeys ? partitionCount : 0, terms.hasId);
+    const refused = await produce(call, topic, plan, hasKeys ? partitionCount : 0, hasId);
     if (refused.length === 0) return plan.positions;
     const left = new Set<unknown>();
     for (const [partition, batches] of plan.batches) {
@@ -188,19 +183,20 @@ function countAfter({ client }: Call, known: TopicMetadata, count: number): numb
 /** A leader would refuse a batch only after others of the request are stored. */
 function checkSizes(call: Call, { name }: TopicMetadata, { batches }: SendPlan): void {
   const { node, client } = call;
-  const limits = {
-    'the smaller of segment.bytes and max.message.bytes':
-      node.maxBatchBytes(name) - addedBytesOf(call, name),
-    // A larger one would end the stream that other calls share.
-    'grpc.message.max.bytes': client.deps.keys.deps.limits.maxBatchBytes,
-  };
-  const all = [...batches.values()].flat();
-  for (const [setting, most] of Object.entries(limits))
-    if (all.some(({ bytes }) => bytes.length > most))
+  let largest = 0;
+  for (const own of batches.values())
+    for (const { bytes } of own) largest = Math.max(largest, bytes.length);
+  const check = (most: number, setting: string): void => {
+    if (largest > Math.max(0, most))
       throw new VarveError(
         'MESSAGE_TOO_LARGE',
         `a record is larger than the ${most} bytes that ${name} takes at once (${setting})`,
       );
+  };
+  const ofTopic = node.maxBatchBytes(name) - addedBytesOf(call, name);
+  check(ofTopic, 'the smaller of segment.bytes and max.message.bytes');
+  // A larger one would end the stream that other calls share.
+  check(client.deps.keys.deps.limits.maxBatchBytes, 'grpc.message.max.bytes');
 }
 
 const addedBytesOf = ({ node, caller }: Call, topic: string): number =>
@@ -254,9 +250,8 @@ async function produce(
   // part a repeat.
   const storeIn = async (partition: number, deadline: Deadline): Promise<void> => {
     for (const [at, { bytes: records, positions }] of batches.get(partition)!.entries()) {
-      const checked = { topic, partition, partitionCount };
-      const entry = { ...checked, topicId: topicIdBytes, records };
-      const item = { ...checked, correlationId: 0, topicId, entry };
+      const entry = { topic, partition, partitionCount, topicId: topicIdBytes, records };
+      const item = { topic, partition, partitionCount, correlationId: 0, topicId, entry };
       const sent = { item, bytes: records.length, isInDoubt: false };
       try {
         let { baseOffset: offset } = await keys.router.call(PRODUCES, sent, deadline);

@@ -1,11 +1,15 @@
-import { crc32c } from '../../base/codec/crc32c.ts';
+import { crc32c, crc32cOfRange } from '../../base/codec/crc32c.ts';
 import { ByteReader, CorruptError } from '../../base/codec/reader.ts';
 import { ByteWriter } from '../../base/codec/writer.ts';
 import type { Random } from '../../base/env/ports.ts';
 import { MAX_CURSOR_BYTES } from '../../base/rpc/api/message-limits.ts';
 import { MAX_SERIAL } from '../../base/rpc/api/schedule-service.ts';
+import { toBuffer } from '../../base/rpc/plain-bytes.ts';
 import type { TimeRange } from '../../client/consumer/partition-reader.ts';
 import { invalid } from './statuses.ts';
+
+/** Shared, as new memory would cost more than the rest of a token. */
+const writer = new ByteWriter();
 
 /**
  * Cursors and ids are base64url of a CRC32C and of varlongs, the first of which is the kind. Callers
@@ -23,13 +27,13 @@ class Token<Field extends string> {
   }
 
   write(fields: Readonly<Record<Field, number>>, offsets: readonly number[] = []): string {
-    const writer = new ByteWriter(64);
+    writer.clear();
     writer.reserve(4);
     writer.varlong(this.#kind);
     for (const [name] of this.#ranges) writer.varlong(fields[name]);
     for (const offset of offsets) writer.varlong(offset);
-    const bytes = Buffer.from(writer.toBytes());
-    bytes.writeUInt32BE(crc32c(bytes.subarray(4)));
+    const bytes = toBuffer(writer.toBytes());
+    bytes.writeUInt32BE(crc32cOfRange(writer.memory, 4, writer.length));
     return bytes.toString('base64url');
   }
 

@@ -124,7 +124,7 @@ export class KeyedTopic {
     };
     const call = { item, bytes: this.checkSize(ITEM_BYTES + key.bytes.length), isInDoubt: false };
     const response = await this.client.router.call(maxWaitMs > 0 ? POLLS : READS, call, deadline);
-    return { ...response, partition };
+    return { partition, ...response };
   }
 
   /** The events of the append that began with this key and gave it this version, unless erased. */

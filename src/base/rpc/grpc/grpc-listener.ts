@@ -117,6 +117,7 @@ class GrpcListener implements Listener {
       'grpc.keepalive_time_ms': 30_000,
       'grpc.keepalive_timeout_ms': 10_000,
       'grpc.max_connection_idle_ms': options.connectionIdleMs,
+      'grpc.enable_channelz': 0,
       'grpc-node.max_session_memory': MAX_SESSION_MIB,
       interceptors: [this.#interceptor(service)],
     });

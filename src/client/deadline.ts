@@ -1,7 +1,7 @@
 import type { Timer, Timers } from '../base/env/ports.ts';
+import { Slots } from '../base/model/slots.ts';
 import { unwatchAbort, watchAbort } from './abort-watch.ts';
 import { VarveError } from './errors.ts';
-import { Slots } from './slots.ts';
 
 /**
  * Passes on an outcome until it is cut. A promise keeps its callbacks while it is pending, which may

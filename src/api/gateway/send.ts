@@ -267,7 +267,7 @@ async function produce(
   };
   // After an error, no attempt may go on, as it could overtake the caller's next request.
   const outcomes = await keys.run('write', `a send to ${topic}`, writeLimits(call), (deadline) =>
-    Promise.allSettled(Array.from(batches.keys(), (partition) => storeIn(partition, deadline))),
+    Promise.allSettled([...batches.keys()].map((partition) => storeIn(partition, deadline))),
   );
   for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
   return refused;

@@ -1,5 +1,6 @@
 import { orAbort } from '../../base/env/abortable.ts';
 import type { Warning } from '../../base/model/client-warnings.ts';
+import { Slots } from '../../base/model/slots.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { ClusterDeps } from '../cluster/broker-streams.ts';
@@ -8,7 +9,6 @@ import { Deadline } from '../deadline.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { milliseconds } from '../options.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
-import { Slots } from '../slots.ts';
 import { firstTimes } from '../warnings.ts';
 import { AppendList } from './append-list.ts';
 import { KeyRouter } from './key-router.ts';

@@ -1,3 +1,4 @@
+import { Slots } from '../../base/model/slots.ts';
 import { keyMethods } from '../../base/rpc/api/key-service.ts';
 import type { Error as ErrorMessage } from '../../base/rpc/generated/varve/v1/error.ts';
 import type {
@@ -13,7 +14,6 @@ import { IDLE_WATCH_MS, REQUEST_WATCH_MS } from '../cluster/fence-watch.ts';
 import type { VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
 import { onceATurn } from '../once-a-turn.ts';
-import { Slots } from '../slots.ts';
 
 /** What appends and reads have in common. */
 export interface KeyItem {

@@ -7,12 +7,12 @@ import type {
   ServerInterceptingCall,
   ServerInterceptingCallInterface,
   ServerInterceptor,
-  ServerUnaryCall,
-  sendUnaryData,
+  ServerListener,
 } from '@grpc/grpc-js';
 import type { Timer, Timers } from '../../env/ports.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { memoryOwnerOf } from '../../model/memory-pool.ts';
+import { Slots } from '../../model/slots.ts';
 import { formatAddress, parseAddress } from '../address.ts';
 import { admit } from '../admit.ts';
 import { isOutcome, refusalOf, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
@@ -26,8 +26,8 @@ import { awaitFirstBytes } from '../tls/first-byte.ts';
 import { followRenewals } from '../tls/renewals.ts';
 import type {
   Admitted,
+  CallContext,
   CallLimits,
-  Credentials,
   Listener,
   ListenOptions,
   RpcStatus,
@@ -35,10 +35,10 @@ import type {
   TlsOptions,
 } from '../transport.ts';
 import { ConnectionGuard } from './connection-guard.ts';
-import { credentialsOf, takeAuthorization } from './grpc-headers.ts';
+import { credentialsOf, routingIn, takeAuthorization } from './grpc-headers.ts';
 import { dropCall, replaceDecoder, setUpSessions, streamOf } from './grpc-internals.ts';
 import { grpcLibrary } from './grpc-library.ts';
-import { type AdmittedCall, GrpcServerCall, peerName } from './grpc-server-call.ts';
+import { GrpcServerCall, peerName } from './grpc-server-call.ts';
 import { GrpcServerStream, type StreamHandler } from './grpc-server-stream.ts';
 import { addStandardServices, isHealth, type StandardServices } from './grpc-standard-services.ts';
 import { toGrpcStatus } from './grpc-status.ts';
@@ -60,6 +60,7 @@ const STANDARD_RESPONSE_BYTES = 64 * 1024;
 /** Time for the status of aborted streams to reach the clients before the connections close. */
 const ABORT_GRACE_MS = 200;
 
+type EndCall = (error: ProtocolError, detail: string) => void;
 type ConnectionInjector = ReturnType<Server['createConnectionInjector']>;
 
 export interface GrpcListenerEnv {
@@ -87,16 +88,14 @@ class GrpcListener implements Listener {
   readonly #reportUnexpected: (error: unknown) => void;
   readonly #options: ListenOptions;
   readonly #service: ServerHandlers;
-  /** The admitted unary calls, by their headers. */
-  readonly #admissions = new WeakMap<Metadata, AdmittedCall>();
   readonly #server: Server;
   readonly #calls: CallDemultiplexer;
   readonly #guard: ConnectionGuard;
   readonly #standard: StandardServices;
-  readonly #open = new Set<{ fail(status: RpcStatus): void }>();
+  readonly #open = new Slots<{ fail(status: RpcStatus): void }>();
   readonly #standardCalls = new Set<ServerInterceptingCallInterface>();
   /** The intakes of open calls, each with the function that ends its call. */
-  readonly #intakes = new Map<MessageIntake, (error: ProtocolError, detail: string) => void>();
+  readonly #intakes = new Slots<{ readonly intake: MessageIntake; readonly end: EndCall }>();
   readonly #unsent = new Map<CallLimits, UnsentMessages>();
   readonly #windows = new Map<RequestMemory, WindowShares>();
   readonly #stops: (() => void)[];
@@ -205,31 +204,33 @@ class GrpcListener implements Listener {
   #interceptor(service: ServerHandlers): ServerInterceptor {
     return ({ path }, call) => {
       const limits = this.#options.limitsOf?.(path) ?? this.#options;
+      const peer = peerName(call.getPeer());
       if (!service.streams.has(path) && !this.#calls.serves(path))
-        return this.#unaryCall(call, path, limits);
+        return this.#unaryCall(call, peer, path, limits);
       const end = (error: ProtocolError, detail: string): void =>
         stream.fail(rpcStatusOfError(error, detail));
       const { intake, unread } = this.#makeIntake(call, limits, end);
+      let [slot, intakeSlot] = [-1, -1];
       const stream = new GrpcServerStream(this.#timers, call, intake, this.#unsentOf(limits), {
         reportUnexpected: this.#reportUnexpected,
         onClosed: () => {
-          this.#open.delete(stream);
-          this.#intakes.delete(intake);
+          this.#open.remove(slot);
+          this.#intakes.remove(intakeSlot);
         },
       });
       const roundTripMs = (): number => unread.window?.roundTripMs() ?? 0;
       const handler: StreamHandler = (wire, context, headers) =>
         service.streams.get(path)?.(wire, { ...context, roundTripMs }) ??
         this.#calls.serve(path, wire, context, {
-          credentials: credentialsIn(call, headers),
+          credentials: credentialsOf(streamOf(call), headers, peer),
           reportUnexpected: this.#reportUnexpected,
         });
       const listener = stream.listen(handler, (headers, open) => {
         // Not earlier: if a call is cancelled before this point, grpc-js never reports its end.
-        this.#open.add(stream);
-        this.#intakes.set(intake, end);
+        slot = this.#open.add(stream);
+        intakeSlot = this.#intakes.add({ intake, end });
         intake.open(service.streams.has(path) ? limits.streams?.(path) : undefined);
-        this.#admit(call, headers, unread, open, (status) => stream.fail(status));
+        this.#admit(call, peer, headers, unread, open, (status) => stream.fail(status));
       });
       return intercept(call, { start: (next) => next(listener) });
     };
@@ -237,12 +238,13 @@ class GrpcListener implements Listener {
 
   #admit(
     call: ServerInterceptingCallInterface,
+    peer: string,
     headers: Metadata,
     unread: UnreadRequests,
     onAdmitted: (admission: Admitted) => void,
     refuse: (status: RpcStatus) => void,
   ): void {
-    const credentials = () => credentialsIn(call, headers);
+    const credentials = () => credentialsOf(streamOf(call), headers, peer);
     const begin = (admission: Admitted): void => {
       unread.admit(admission && memoryOwnerOf(admission));
       onAdmitted(admission);
@@ -260,7 +262,7 @@ class GrpcListener implements Listener {
   #makeIntake(
     call: ServerInterceptingCallInterface,
     limits: CallLimits,
-    end: (error: ProtocolError, detail: string) => void,
+    end: EndCall,
   ): { readonly intake: MessageIntake; readonly unread: UnreadRequests } {
     const intake = new MessageIntake(limits, (error, detail, limit = limitOf(error)) => {
       this.#options.onRefused(limit, peerName(call.getPeer()));
@@ -310,7 +312,7 @@ class GrpcListener implements Listener {
   }
 
   #endLateMessages(): void {
-    for (const [intake, end] of this.#intakes) {
+    for (const { intake, end } of this.#intakes) {
       if (intake.tick() <= TICKS) continue;
       const detail = `a message did not arrive within ${this.#options.messageTimeoutMs} ms (grpc.message.timeout.ms)`;
       intake.close();
@@ -325,92 +327,90 @@ class GrpcListener implements Listener {
    */
   #unaryCall(
     call: ServerInterceptingCallInterface,
+    peer: string,
     path: string,
     limits: CallLimits,
   ): ServerInterceptingCall {
-    const isOurs = this.#service.unary.has(path);
+    const handler = this.#service.unary.get(path);
+    let intakeSlot = -1;
     let isOver = false;
     const refuse = (status: RpcStatus): void =>
       call.sendStatus(toGrpcStatus(refusalOf(path, status)));
     const end = (error: ProtocolError, detail: string): void =>
       refuse(rpcStatusOfError(error, detail));
     const { intake, unread } = this.#makeIntake(call, limits, end);
-    intake.isAwaited = isOurs;
-    intake.isKept = isOurs;
+    intake.isAwaited = intake.isKept = handler !== undefined;
     const destroy = (): void => {
       sendQueue.close();
       dropCall(call, this.#timers);
     };
     // The send queue ends a call only if its client does not read, and then no status would reach
     // it.
-    const sendQueue = new SendQueue(
-      { peer: peerName(call.getPeer()), fail: destroy, destroy },
-      this.#unsentOf(limits),
-    );
-    return chargedCall(call, sendQueue, {
-      start: (next) =>
-        next({
-          // Not earlier, for the same reason as in `#interceptor`.
-          onReceiveMetadata: (metadata, pass) => {
-            if (!isOurs) this.#standardCalls.add(call);
-            this.#intakes.set(intake, end);
-            intake.open();
-            const begin = (admission: Admitted): void => {
-              const lowerReserve = (bytes: number): number => intake.lowerReserve(bytes);
-              const whenLeft = (left: () => void): void => sendQueue.whenLeft(left);
-              this.#admissions.set(metadata, { admission, lowerReserve, whenLeft });
-              if (admission !== undefined) sendQueue.ownerOf = () => memoryOwnerOf(admission);
-              if (!isOver) pass(metadata);
-            };
-            if (isHealth(path)) pass(metadata);
-            else this.#admit(call, metadata, unread, begin, refuse);
-          },
-          onReceiveMessage: (message, pass) => {
-            // A request of our own services stays charged until it is answered.
-            if (!isOurs) intake.taken();
-            pass(message);
-          },
-          onReceiveHalfClose: (pass) => {
-            intake.isAwaited = false;
-            pass();
-          },
-          onCancel: () => {
-            isOver = true;
-            this.#standardCalls.delete(call);
-            this.#intakes.delete(intake);
-            intake.close();
-            sendQueue.close();
-          },
-        }),
-    });
+    const sendQueue = new SendQueue({ peer, fail: destroy, destroy }, this.#unsentOf(limits));
+    let slot = -1;
+    const served =
+      handler &&
+      new GrpcServerCall(call, sendQueue, {
+        reportUnexpected: this.#reportUnexpected,
+        onClosed: () => this.#open.remove(slot),
+      });
+    let context: CallContext;
+    const listener: ServerListener = {
+      // Not earlier, for the same reason as in `#interceptor`.
+      onReceiveMetadata: (headers, pass) => {
+        if (!served) this.#standardCalls.add(call);
+        intakeSlot = this.#intakes.add({ intake, end });
+        intake.open();
+        const begin = (admission: Admitted): void => {
+          if (admission !== undefined) sendQueue.ownerOf = () => memoryOwnerOf(admission);
+          if (isOver) return;
+          if (!served) return pass(headers);
+          const { onBehalfOf, nodeId } = routingIn(headers);
+          const lowerReserve = (bytes: number): number => intake.lowerReserve(bytes);
+          const whenLeft = (left: () => void): void => sendQueue.whenLeft(left);
+          const { signal } = served;
+          context = { peer, signal, onBehalfOf, nodeId, admission, lowerReserve, whenLeft };
+          call.startRead();
+        };
+        if (isHealth(path)) pass(headers);
+        else this.#admit(call, peer, headers, unread, begin, refuse);
+      },
+      onReceiveMessage: (message, pass) => {
+        // A request of our own services stays charged until it is answered.
+        if (served) return served.onMessage(message);
+        intake.taken();
+        pass(message);
+      },
+      onReceiveHalfClose: (pass) => {
+        intake.isAwaited = false;
+        if (!served) return pass();
+        slot = this.#open.add(served);
+        void served.run(handler, context);
+      },
+      onCancel: () => {
+        isOver = true;
+        this.#standardCalls.delete(call);
+        this.#intakes.remove(intakeSlot);
+        intake.close();
+        sendQueue.close();
+        served?.cancel();
+      },
+    };
+    const responder: Responder = { start: (next) => next(listener) };
+    return served ? intercept(call, responder) : chargedCall(call, sendQueue, responder);
   }
 
   /** Not `addService`, which keeps a function of its own for each method. */
-  #register({ unary: handlers, streams }: ServerHandlers): void {
-    const serve = (
-      unary: ServerUnaryCall<Uint8Array, Uint8Array>,
-      respond: sendUnaryData<Uint8Array>,
-    ): void => {
-      const call = new GrpcServerCall(unary, respond, {
-        reportUnexpected: this.#reportUnexpected,
-        onClosed: () => this.#open.delete(call),
-      });
-      this.#open.add(call);
-      void call.run(handlers.get(unary.getPath())!, this.#admissions.get(unary.metadata));
-    };
+  #register({ unary, streams }: ServerHandlers): void {
     const server = this.#server;
-    for (const path of handlers.keys()) server.register(path, serve, toBuffer, toBytes, 'unary');
-    // The interceptor takes streams over, so grpc-js never calls their handler.
-    const ofCalls = [...handlers.keys()]
-      .map(streamPathOf)
-      .filter((path) => this.#calls.serves(path));
+    // The interceptor takes these calls over, so grpc-js never calls their handler.
+    const unused = (): void => {};
+    for (const path of unary.keys()) server.register(path, unused, toBuffer, toBytes, 'unary');
+    const ofCalls = [...unary.keys()].map(streamPathOf).filter((path) => this.#calls.serves(path));
     for (const path of [...streams.keys(), ...ofCalls])
-      server.register(path, () => {}, toBuffer, toBytes, 'bidi');
+      server.register(path, unused, toBuffer, toBytes, 'bidi');
   }
 }
-
-const credentialsIn = (call: ServerInterceptingCallInterface, headers: Metadata): Credentials =>
-  credentialsOf(streamOf(call), headers, peerName(call.getPeer()));
 
 function intercept(
   call: ServerInterceptingCallInterface,
@@ -420,7 +420,7 @@ function intercept(
   return new library.ServerInterceptingCall(call, responder);
 }
 
-/** A call whose responses grpc-js sends. They are charged until they have left. */
+/** A call of health or reflection. Its responses are charged until they have left. */
 function chargedCall(
   call: ServerInterceptingCallInterface,
   sendQueue: SendQueue,
@@ -428,10 +428,8 @@ function chargedCall(
 ): ServerInterceptingCall {
   const charged = intercept(call, responder);
   const send = charged.sendMessage.bind(charged);
-  charged.sendMessage = (message: unknown, callback: () => void): void => {
-    const bytes = message instanceof Uint8Array ? message.length : STANDARD_RESPONSE_BYTES;
-    sendQueue.send(bytes, (left) => send(message, both(left, callback)));
-  };
+  charged.sendMessage = (message: unknown, callback: () => void): void =>
+    sendQueue.send(STANDARD_RESPONSE_BYTES, (left) => send(message, both(left, callback)));
   return charged;
 }
 

@@ -174,7 +174,9 @@ export class MessageIntake {
     if (!this.#hold(this.#arriving, count + this.#spareBytes)) return count;
     this.#spareBytes = 0;
     this.#pieceBytes += count;
-    if (count >= SMALL_PIECE_BYTES) this.#pieces.push(data.subarray(at, at + count));
+    // The last piece is copied into its message at once.
+    if (count >= SMALL_PIECE_BYTES || this.#isComplete)
+      this.#pieces.push(data.subarray(at, at + count));
     else this.#gather(data.subarray(at, at + count));
     return count;
   }

@@ -1,11 +1,11 @@
 import { runInScope } from '../../../base/env/async-scopes.ts';
 import type { Timer } from '../../../base/env/ports.ts';
 import { partitionName } from '../../../base/model/ids.ts';
+import { Slots } from '../../../base/model/slots.ts';
 import { onceEvery } from '../../../base/telemetry/once-every.ts';
 import type { Handler } from '../../api/group.ts';
 import type { AnyRecord, ClientEnv } from '../../client-env.ts';
 import { VarveError } from '../../errors.ts';
-import { Slots } from '../../slots.ts';
 import type { ClientLogger } from '../../warnings.ts';
 import { CallContext, type HandlerCall } from './handler-call.ts';
 import type { RunItem } from './partition-items.ts';

@@ -26,3 +26,18 @@ test('peers have their IPv6 address in brackets', () => {
   expect(peerName('127.0.0.1:1234')).toBe('127.0.0.1:1234');
   expect(peerName('::1:1234')).toBe('[::1]:1234');
 });
+
+test.for([0, 2])('a unary call with %d request messages is refused', async (count) => {
+  const { listener } = await openGrpc();
+  const client = new grpc.Client(listener.address, grpc.credentials.createInsecure());
+  const error = await new Promise<grpc.ServiceError>((resolve) => {
+    const same = (value: Buffer): Buffer => value;
+    const call = client.makeClientStreamRequest('/test.Service/Refuse', same, same, (failed) =>
+      resolve(failed!),
+    );
+    for (let sent = 0; sent < count; sent++) call.write(Buffer.alloc(1));
+    call.end();
+  });
+  client.close();
+  expect(error.code).toBe(grpc.status.UNIMPLEMENTED);
+});

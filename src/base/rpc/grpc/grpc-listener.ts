@@ -364,7 +364,10 @@ class GrpcListener implements Listener {
         const begin = (admission: Admitted): void => {
           if (admission !== undefined) sendQueue.ownerOf = () => memoryOwnerOf(admission);
           if (isOver) return;
-          if (!served) return pass(headers);
+          if (!served) {
+            pass(headers);
+            return;
+          }
           const { onBehalfOf, nodeId } = routingIn(headers);
           const lowerReserve = (bytes: number): number => intake.lowerReserve(bytes);
           const whenLeft = (left: () => void): void => sendQueue.whenLeft(left);

@@ -60,8 +60,9 @@ test.each([false, true])(
       sendCompression: compressionGzip,
       jsonOptions: { ignoreUnknownFields: false },
     });
+    const proxied = { 'x-forwarded-for': '192.0.2.7' };
     const call = (name: string, request: object) =>
-      transport.unary(service.method[name] as DescMethodUnary, undefined, 30_000, {}, request);
+      transport.unary(service.method[name] as DescMethodUnary, undefined, 30_000, proxied, request);
     // The client decodes protobuf into buffers, and JSON into plain arrays.
     const bytes = (all: number[]) => (useBinaryFormat ? Buffer.from(all) : Uint8Array.from(all));
     const key = bytes([255, 0]);

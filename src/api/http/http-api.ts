@@ -1,4 +1,4 @@
-import type { ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
@@ -10,6 +10,7 @@ import type { Clock, Timers } from '../../base/env/ports.ts';
 import { TimeSlices } from '../../base/env/time-slices.ts';
 import { ANONYMOUS } from '../../base/model/caller.ts';
 import { ApiError, Errors } from '../../base/model/errors.ts';
+import { isFromOwnMachine } from '../../base/model/hosts.ts';
 import { memoryOwnerOf } from '../../base/model/memory-pool.ts';
 import { isOutcome } from '../../base/rpc/error-message.ts';
 import type { ReadRequest } from '../../base/rpc/generated/varve/records/v1/records.ts';
@@ -172,7 +173,8 @@ export class HttpApi {
       ? await this.#call(call.method.path, toBytes(await this.#body(exchange, head)), context)
       : (await this.#callInJson(head, await this.#parse(exchange, head), context)).line;
     const headers = { 'content-type': isProto ? PROTO_TYPE : JSON_TYPE };
-    if (head.acceptsGzip && body.length >= MIN_GZIP_BYTES && exchange.tryHold(body.length)) {
+    const packs = head.acceptsGzip && body.length >= MIN_GZIP_BYTES && isRemote(exchange.request);
+    if (packs && exchange.tryHold(body.length)) {
       const options = { level: 1, chunkSize: ZLIB_CHUNK_BYTES };
       const packed = await this.#inZlib(exchange, () => promisify(gzip)(body, options));
       exchange.respond(200, { ...headers, 'content-encoding': 'gzip' }, packed);
@@ -264,3 +266,7 @@ export class HttpApi {
     });
   }
 }
+
+/** Only then does gzip pay. It costs as much as making the response. */
+const isRemote = ({ socket, headers }: IncomingMessage): boolean =>
+  headers['x-forwarded-for'] !== undefined || !isFromOwnMachine(socket);

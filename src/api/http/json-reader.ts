@@ -128,19 +128,34 @@ export class JsonReader<Bytes extends Uint8Array = Buffer> {
   }
 
   #passDigits(): boolean {
+    const bytes = this.#bytes;
     const start = this.#at;
-    for (let byte = this.#peek(); byte >= ZERO && byte <= NINE; byte = this.#peek()) this.#at++;
-    return this.#at > start || this.#miss('a digit');
+    let at = start;
+    while (at < bytes.length && bytes[at]! >= ZERO && bytes[at]! <= NINE) at++;
+    this.#at = at;
+    return at > start || this.#miss('a digit');
   }
 
   #passString(): boolean {
     if (!this.#need('"')) return false;
-    for (let byte = this.#peek(); byte >= SPACE; byte = this.#peek()) {
+    for (let byte = this.#passText(); byte >= SPACE; byte = this.#passText()) {
       this.#at++;
       if (byte === QUOTE) return true;
-      if (byte === BACKSLASH && !this.#passEscape()) return false;
+      if (!this.#passEscape()) return false;
     }
     return this.#miss('the end of the string, or an escape such as \\n');
+  }
+
+  /** Passes what stands for itself in a string, and returns the byte after it. */
+  #passText(): number {
+    const bytes = this.#bytes;
+    let at = this.#at;
+    for (; at < bytes.length; at++) {
+      const byte = bytes[at]!;
+      if (byte < SPACE || byte === QUOTE || byte === BACKSLASH) break;
+    }
+    this.#at = at;
+    return this.#peek();
   }
 
   #passEscape(): boolean {

@@ -126,6 +126,24 @@ test.each([
   ]);
 });
 
+test.for([
+  [{}, undefined],
+  [{ 'x-forwarded-for': '192.0.2.7' }, 'gzip'],
+])(
+  'a caller on this machine with the headers %o gets the encoding %s',
+  async ([given, encoding]) => {
+    const { url } = await serve(async () => ({ ...EMPTY, cursor: 'c'.repeat(5_000) }));
+    const response = await open(
+      url,
+      'Read',
+      {},
+      { headers: { 'accept-encoding': 'gzip', ...given } },
+    );
+    await once(response.resume(), 'end');
+    expect(response.headers['content-encoding']).toBe(encoding);
+  },
+);
+
 test('a large body is refused, be it announced, chunked or packed', async () => {
   const { url } = await serve(undefined, { maxMessageBytes: 1000 });
   const statuses = async (body: string) => [

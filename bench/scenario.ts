@@ -89,6 +89,8 @@ export interface FetchScenario extends ScenarioBase, Records {
   readonly records: number;
   /** Which iterator of Varve's client; others have but one. */
   readonly by: 'record' | 'batch';
+  /** As the option of Varve's client. */
+  readonly lendValues?: boolean;
 }
 
 /** Single records at a fixed rate, each timed from the moment it was due to be sent. */

@@ -80,7 +80,7 @@ const PRODUCED: readonly ProduceScenario[] = [
   }),
 ];
 
-/** Varve is read by record and by batch: `NAME` and `NAME-batches`. */
+/** Varve is read by record, by batch, and with lent values: `NAME`, `NAME-batches` and `NAME-lent`. */
 function fetch(
   name: string,
   title: string,
@@ -105,7 +105,14 @@ function fetch(
     systems: ['limit', 'varve'],
     by: 'batch',
   };
-  return [byRecord, byBatch];
+  const lent: FetchScenario = {
+    ...byRecord,
+    name: `${byRecord.name}-lent`,
+    title: `${byRecord.title}, with \`lendValues\``,
+    systems: ['varve'],
+    lendValues: true,
+  };
+  return [byRecord, byBatch, lent];
 }
 
 const FETCHED: readonly FetchScenario[] = [
@@ -158,9 +165,9 @@ const THROUGH_DOOR: readonly Scenario[] = [
   ...PRODUCED.filter(({ name }) => name === 'produce-100b' || name === 'produce-1k').map(
     (scenario) => throughDoor(scenario, WRITERS),
   ),
-  ...FETCHED.filter(
-    ({ group, recordBytes, by }) => group === 'fetch' && recordBytes <= KIB && by === 'record',
-  ).map((scenario) => throughDoor(scenario, READERS)),
+  ...FETCHED.filter(({ name }) => name === 'fetch-100b' || name === 'fetch-1k').map((scenario) =>
+    throughDoor(scenario, READERS),
+  ),
 ];
 
 const onThreeNodes = (scenario: ProduceScenario | LatencyScenario): Scenario => ({

@@ -40,11 +40,11 @@ export async function fetch(job: LoadJob): Promise<FetchResult> {
 
 async function readAll(
   client: Client,
-  { by, recordBytes }: LoadJob,
+  { by, recordBytes, lendValues = false }: LoadJob,
   counts: { records: number; touched: number },
   isOver: () => boolean,
 ): Promise<void> {
-  await using consumer = client.consumer({ topics: [TOPIC], from: 'earliest', until: 'end' });
+  await using consumer = client.consumer({ topics: [TOPIC], until: 'end', lendValues });
   if (by === 'batch') {
     for await (const { records } of consumer.batches()) {
       counts.records += records.length;

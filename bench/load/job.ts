@@ -63,6 +63,7 @@ export interface LoadJob {
   readonly isTransactional?: boolean;
   readonly keyIndex?: 'events';
   readonly by: 'record' | 'batch';
+  readonly lendValues?: boolean;
   readonly compression?: 'zstd';
   readonly curveRates?: readonly number[];
   /** The PEM text of the authority, if the servers have TLS. */

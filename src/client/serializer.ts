@@ -75,6 +75,10 @@ export const isPlainJson = (serialization: Serialization): boolean =>
 export const isSchema = (serialization: Serialization): serialization is StandardSchemaV1 =>
   '~standard' in Object(serialization) && !isSerializer(serialization as object);
 
+/** Whether what it decodes is sure to have no view of the bytes. A serializer's result may. */
+export const keepsNoBytes = (serialization: Serialization): boolean =>
+  serialization === 'string' || isPlainJson(serialization) || isSchema(serialization);
+
 /** Whether a schema has left out a field of stored JSON when it made `decoded` of it. */
 export const hasDropped = (
   serialization: Serialization,
@@ -91,7 +95,7 @@ export function encoderOf(serialization: Serialization, what: string): Encoder {
   if (serialization === 'bytes' || serialization === 'string') {
     const wanted = serialization === 'bytes' ? 'a Uint8Array or a string' : 'a string';
     return (value) => {
-      if (serialization === 'bytes' && value instanceof Uint8Array) return value;
+      if (serialization === 'bytes' && value instanceof Uint8Array) return unfreed(value, what);
       if (typeof value !== 'string') throw wrongType(what, wanted, value);
       if (!value.isWellFormed()) throw failure(halfSurrogate(`the ${what}`));
       return encodeUtf8(value);
@@ -102,6 +106,14 @@ export function encoderOf(serialization: Serialization, what: string): Encoder {
   if (isSerializer(serialization)) return (value) => serialization.serialize(value);
   const textOf = schemaEncoder(schemaOf(serialization, what), Object(serialization)[STORE], what);
   return (value) => encodeUtf8(textOf(value));
+}
+
+/** A value that was lent and is freed looks empty, and would be stored so. */
+function unfreed(bytes: Uint8Array, what: string): Uint8Array {
+  if (bytes.length > 0 || !(bytes.buffer as ArrayBuffer).detached) return bytes;
+  throw failure(
+    `the bytes of the ${what} are freed; with \`lendValues\`, copy a value that you keep`,
+  );
 }
 
 /** The decoder returns a promise if the serializer or schema is asynchronous. */

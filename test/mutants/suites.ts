@@ -256,6 +256,10 @@ const all: readonly Suite[] = [
     'test/unit/core/replication/copy-window',
   ]),
   vitest('handlers', ['test/simulation/handlers', 'test/unit/client/group/run']),
+  vitest('freed-messages', [
+    'test/unit/client/consumer/freed-messages',
+    'test/unit/base/rpc/grpc/socket-reads',
+  ]),
   vitest('fetch-windows', ['test/unit/client/consumer/fetch-windows']),
   vitest('requests', ['test/unit/client/request']),
   vitest('pipelines', ['test/unit/client/transaction/pipeline']),

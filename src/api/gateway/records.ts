@@ -34,7 +34,7 @@ export class RecordCache {
   #fetcher!: Fetcher;
   #source!: BatchSource;
   #puller: RecordPuller<Uint8Array, Uint8Array> | undefined;
-  readonly #decoder = new RecordDecoder<Uint8Array, Uint8Array>({}, MAX_DECOMPRESSED_BYTES);
+  readonly #decoder = RecordDecoder.ofViews(MAX_DECOMPRESSED_BYTES);
   #failure: Failure | undefined;
   /** The permit of the call that takes records. */
   #permit: ResponsePermit | undefined;

@@ -52,6 +52,12 @@ export interface ConsumerOptions<
   /** How values are read; `bytes` if not given. */
   readonly value?: V;
   /**
+   * `true`: the bytes of a value are valid only until the loop asks for more, or the handler has
+   * finished. After that they may be empty. That saves a copy and much garbage collection. It
+   * changes nothing for values that are strings, JSON or of a schema.
+   */
+  readonly lendValues?: boolean;
+  /**
    * Bytes to fetch ahead of the reader, shared by its partitions; 8 MiB by default. Large batches or
    * hundreds of partitions can take four times as much.
    */

@@ -58,7 +58,7 @@ export interface ProjectionOptions<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',
 > extends ProjectionStateOptions<State, OutputOf<K>, OutputOf<V>>,
-    Omit<ReplayOptions<K, V>, 'from' | 'until'> {}
+    Omit<ReplayOptions<K, V>, 'from' | 'until' | 'lendValues'> {}
 
 /** How far a projection is in one partition. */
 export interface ProjectionPosition extends TopicPartition {
@@ -128,7 +128,7 @@ export interface NamedProjectionOptions<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',
 > extends Versioned,
-    Omit<ReplayOptions<K, V>, 'from' | 'until'> {
+    Omit<ReplayOptions<K, V>, 'from' | 'until' | 'lendValues'> {
   /** The instances with this name elect the one that writes, in the group `NAME.projection`. */
   readonly name: string;
   /** Runs the transactions, and keeps the checkpoint: `postgresStore(pool)`, or your own. */

@@ -65,9 +65,9 @@ export interface ConsumerRecord<K = Uint8Array, V = Uint8Array> {
   readonly offset: number;
   /** Ms since 1970; -1 if the record has no time. */
   readonly timestampMs: number;
-  /** `null` if the record has none. Bytes are a view that keeps the whole response in memory. */
+  /** `null` if the record has none. Bytes are a view that may keep the whole response in memory. */
   readonly key: K | null;
-  /** `null` is a tombstone. Bytes are a view that keeps the whole response in memory. */
+  /** `null` is a tombstone. Bytes are a view that may keep the whole response in memory. */
   readonly value: V | null;
   /** In the order in which they were sent. `headerText` reads one by its name. */
   readonly headers: readonly RecordHeader[];

@@ -63,7 +63,8 @@ export class AppendPuller<K, V> implements Puller<AtomicWrite<K, V>> {
     if (this.#appends.length > 0) return this.#next();
     const record = this.#records.pull();
     if (this.#batch === undefined) return record;
-    const { reader, batch } = this.#batch;
+    const fetched = this.#batch;
+    const { reader, batch } = fetched;
     const { generation } = reader;
     this.#batch = undefined;
     const begin = (items: Decoded<K, V>[]): Pulled<K, V> => {
@@ -72,7 +73,7 @@ export class AppendPuller<K, V> implements Puller<AtomicWrite<K, V>> {
       this.#appends = batch.timestampType === 'append' ? [whole] : splitAtIds(whole);
       return this.#next();
     };
-    const decoded = this.#decoder.decodeRest(this.#decoder.cursorOf(batch, reader), reader);
+    const decoded = this.#decoder.decodeRest(this.#decoder.cursorOf(fetched), reader);
     return decoded instanceof Promise ? decoded.then(begin) : begin(decoded);
   }
 

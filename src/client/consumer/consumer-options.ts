@@ -65,6 +65,7 @@ export const consumerOptionNames: { readonly [name in keyof Required<ConsumerOpt
   from: true,
   until: true,
   ...readingOptionNames,
+  lendValues: true,
   onUnreadable: true,
   decodeRetryMs: true,
 };

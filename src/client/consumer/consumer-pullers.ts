@@ -62,7 +62,7 @@ abstract class DecodingPuller<K, V, T> implements Puller<T> {
   protected takeBatch(): Current | undefined {
     const taken = this.source.take();
     if (taken === undefined) return undefined;
-    taken.cursor ??= this.decoder.cursorOf(taken.batch, taken.reader);
+    taken.cursor ??= this.decoder.cursorOf(taken);
     this.current = taken as Current;
     return this.current;
   }

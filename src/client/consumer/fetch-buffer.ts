@@ -1,4 +1,5 @@
 import { reserveShareOf } from '../../base/model/reserve-share.ts';
+import type { MessageMemory } from '../../base/rpc/message-memory.ts';
 import type { BatchView } from '../../core/records/batch-view.ts';
 import {
   corruption,
@@ -42,6 +43,9 @@ export class FetchBuffer {
   #laneCount = 0;
   /** The lane whose turn it is. It is not in `#order` meanwhile. */
   #current: Lane | undefined;
+  /** The last batch of `take`, and its memory. A seek may empty its lane while it is in use. */
+  #taken: FetchedBatch | undefined;
+  #takenMemory: MessageMemory | undefined;
   #arrival: PromiseWithResolvers<void> | undefined;
   #isClosed = false;
 
@@ -118,6 +122,14 @@ export class FetchBuffer {
    * Throws what a callback throws.
    */
   take(): FetchedBatch | undefined {
+    if (this.#taken?.isBorrowed) this.#takenMemory?.release();
+    this.#taken = this.#takenMemory = undefined;
+    this.#taken = this.#nextBatch();
+    if (this.#taken !== undefined) this.#takenMemory = this.#current!.memory?.hold();
+    return this.#taken;
+  }
+
+  #nextBatch(): FetchedBatch | undefined {
     for (let lane = this.#nextTurn(); lane !== undefined; lane = this.#nextTurn()) {
       if (lane.partlyRead !== undefined) return lane.partlyRead;
       const { reader } = lane;
@@ -127,7 +139,13 @@ export class FetchBuffer {
         if (batch === undefined) continue;
         this.#events.onShrunk(lane);
         if (this.#isWanted(batch, reader))
-          return { reader, batch, generation: reader.generation, cursor: undefined };
+          return {
+            reader,
+            batch,
+            generation: reader.generation,
+            cursor: undefined,
+            isBorrowed: false,
+          };
       } catch (error) {
         throw corruption(error, reader);
       }
@@ -190,7 +208,7 @@ export class FetchBuffer {
     this.#isClosed = true;
     for (const lane of this.#filled) lane.clear();
     this.#filled.clear();
-    this.#current = undefined;
+    this.#current = this.#taken = this.#takenMemory = undefined;
     this.wake();
   }
 

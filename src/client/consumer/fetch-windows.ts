@@ -1,4 +1,4 @@
-import type { Timers } from '../../base/env/ports.ts';
+import type { Timer, Timers } from '../../base/env/ports.ts';
 import type { FetchWindowUpdate } from '../../base/rpc/generated/varve/v1/log.codec.ts';
 import { onceATurn } from '../once-a-turn.ts';
 import type { FetchBuffer } from './fetch-buffer.ts';
@@ -12,8 +12,14 @@ const MAX_SHARES = 256;
 const REFILL_FRACTION = 3 / 4;
 /** A large share is refilled in such steps, which keeps a long link busy. */
 const REFILL_BYTES = 256 * 1024;
+/** What the first windows share, so that a reader that only looks does not fetch megabytes. */
+const FIRST_BYTES = 64 * 1024;
+/** If no response comes in this time, the broker is too far away for one more round trip. */
+const NEAR_MS = 20;
 
 export interface FetchWindowsDeps {
+  /** The windows are small until the reader has finished all that a partition has sent. */
+  readonly beginsSmall: boolean;
   readonly timers: Timers;
   readonly buffer: FetchBuffer;
   /** May grow and shrink. */
@@ -35,10 +41,13 @@ export class FetchWindows {
   readonly #toRefill = new Set<Lane>();
   /** The changes of one turn share a request. */
   readonly #adjustSoon: () => void;
+  #isSmall: boolean;
+  #firstResponse: Timer | undefined;
 
   constructor(prefetchBytes: number, deps: FetchWindowsDeps) {
     this.#prefetchBytes = prefetchBytes;
     this.#deps = deps;
+    this.#isSmall = deps.beginsSmall && prefetchBytes > FIRST_BYTES;
     this.#adjustSoon = onceATurn(deps.timers, () => {
       if (this.excessBytes > 0) this.#trim();
       this.#refill();
@@ -65,6 +74,9 @@ export class FetchWindows {
   /** A position was sent. Until its response, the partition may have a backlog. */
   begun(lane: Lane): void {
     this.#behind.add(lane);
+    if (!this.#isSmall || this.#firstResponse !== undefined) return;
+    this.#firstResponse = this.#deps.timers.after(NEAR_MS, () => this.#widen());
+    this.#firstResponse.unref();
   }
 
   /** The partition is no longer fetched. */
@@ -85,6 +97,7 @@ export class FetchWindows {
   arrived(lane: Lane, bytes: number, hasMore: boolean): void {
     const link = lane.reader.link!;
     link.windowBytes -= bytes;
+    this.#firstResponse?.cancel();
     // A broker that may not send reports no new records either.
     this.#setBehind(lane, hasMore || link.windowBytes <= 0);
     if (this.excessBytes > 0) this.#adjustSoon();
@@ -92,8 +105,16 @@ export class FetchWindows {
 
   // Hot path: runs for each batch.
   shrunk(lane: Lane): void {
+    if (this.#isSmall && lane.isEmpty && lane.reader.link !== undefined) this.#widen();
     if (!this.hasRoom(lane)) return;
     this.#toRefill.add(lane);
+    this.#adjustSoon();
+  }
+
+  #widen(): void {
+    const { buffer, readers } = this.#deps;
+    this.#isSmall = false;
+    for (const reader of readers) this.#toRefill.add(buffer.laneOf(reader));
     this.#adjustSoon();
   }
 
@@ -107,7 +128,8 @@ export class FetchWindows {
   }
 
   #shareAmong(count: number): number {
-    return Math.ceil(this.#prefetchBytes / Math.min(Math.max(1, count), MAX_SHARES));
+    const bytes = this.#isSmall ? FIRST_BYTES : this.#prefetchBytes;
+    return Math.ceil(bytes / Math.min(Math.max(1, count), MAX_SHARES));
   }
 
   #setBehind(lane: Lane, isBehind: boolean): void {

@@ -1,4 +1,5 @@
 import { CorruptError } from '../../base/codec/reader.ts';
+import { MessageMemory } from '../../base/rpc/message-memory.ts';
 import { BatchView, batchSizeAt } from '../../core/records/batch-view.ts';
 import type { RecordCursor } from '../../core/records/record-cursor.ts';
 import { VarveError } from '../errors.ts';
@@ -13,6 +14,8 @@ export interface FetchedBatch {
   readonly generation: number;
   /** Set once its records are being read. */
   cursor: RecordCursor | undefined;
+  /** The taker sets it if nothing uses a view of the batch after the next `take`. */
+  isBorrowed: boolean;
 }
 
 /** The bytes of all lanes of a consumer. */
@@ -31,6 +34,8 @@ interface Arrival {
   readonly fetchOffset: number;
   readonly lastEpoch: number;
   readonly bytes: Uint8Array;
+  /** Held until the arrival leaves its lane. */
+  readonly memory: MessageMemory | undefined;
   /** The batches before this position have valid checksums. */
   readonly soundBytes: number;
   /** How far `bytes` were taken. */
@@ -75,6 +80,11 @@ export class Lane {
     return this.#unreadBytes + this.#takenBytes;
   }
 
+  /** Where the next batch lies, or the one that was taken and is not finished. */
+  get memory(): MessageMemory | undefined {
+    return this.#arrivals.peek()?.memory;
+  }
+
   /** The batch with which its next visit goes on. */
   get partlyRead(): FetchedBatch | undefined {
     return this.#partlyRead;
@@ -91,8 +101,9 @@ export class Lane {
   push(view: Uint8Array, checkCrcs: boolean): void {
     const { nextOffset, leaderEpoch } = lastBatchOf(view);
     const isSmall = view.length < MIN_VIEW_FRACTION * view.buffer.byteLength;
-    const bytes = isSmall ? Buffer.allocUnsafeSlow(view.length) : view;
+    const bytes = isSmall ? MessageMemory.allocate(view.length) : view;
     if (isSmall) bytes.set(view);
+    else MessageMemory.of(view)?.hold();
     if (this.isEmpty) this.wasCaughtUp = !this.isBehind;
     // Verified now, while the bytes are in the CPU cache. `take` reports a mismatch later.
     this.#add(bytes, checkCrcs ? soundBytesOf(bytes) : bytes.length, undefined);
@@ -164,8 +175,17 @@ export class Lane {
 
   #add(bytes: Uint8Array, soundBytes: number, reached: (() => void) | undefined): void {
     const { generation, fetchOffset, lastEpoch } = this.reader;
-    const arrival = { generation, fetchOffset, lastEpoch, bytes, soundBytes, position: 0, reached };
-    this.#arrivals.push(arrival);
+    const memory = MessageMemory.of(bytes);
+    this.#arrivals.push({
+      generation,
+      fetchOffset,
+      lastEpoch,
+      bytes,
+      memory,
+      soundBytes,
+      position: 0,
+      reached,
+    });
     this.#count(bytes.length, bytes.length);
   }
 
@@ -174,8 +194,9 @@ export class Lane {
     this.#release(this.#arrivals.shift()!);
   }
 
-  #release({ bytes, position }: Arrival): void {
+  #release({ bytes, position, memory }: Arrival): void {
     this.#count(-bytes.length, position - bytes.length);
+    memory?.release();
   }
 
   #count(keptBytes: number, unreadBytes: number): void {

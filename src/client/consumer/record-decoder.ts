@@ -1,17 +1,25 @@
-import type { BatchView } from '../../core/records/batch-view.ts';
+import { MessageMemory } from '../../base/rpc/message-memory.ts';
 import { isEraseMarker } from '../../core/records/erase-marker.ts';
-import { RecordCursor } from '../../core/records/record-cursor.ts';
+import { type CursorCopies, RecordCursor } from '../../core/records/record-cursor.ts';
 import type { OnUnreadable } from '../api/consumer.ts';
 import type { ConsumerRecord } from '../api/records.ts';
 import type { Serialization } from '../api/serialization.ts';
 import { VarveError } from '../errors.ts';
 import { handled } from '../is-promise.ts';
-import { oneOf } from '../options.ts';
+import { flag, oneOf } from '../options.ts';
 import { withOrigin } from '../record-origin.ts';
-import { type Decoder, retriableDecoderOf, serializationError } from '../serializer.ts';
+import {
+  type Decoder,
+  keepsNoBytes,
+  retriableDecoderOf,
+  serializationError,
+} from '../serializer.ts';
 import type { DecodeRetries } from './decode-retries.ts';
-import { corruption } from './lane.ts';
+import { corruption, type FetchedBatch } from './lane.ts';
 import type { PartitionReader } from './partition-reader.ts';
+
+/** The copy of a smaller record would take a large part of its time. */
+const COPIED_RECORD_BYTES = 512;
 
 /** A record whose key or value cannot be decoded. */
 export class Unreadable {
@@ -24,6 +32,8 @@ export class Unreadable {
       cause,
       `the record at offset ${offset} of ${topic}-${partition} cannot be read (option \`onUnreadable\` can leave it out)`,
     );
+    // The application may keep these bytes.
+    MessageMemory.of(record.value ?? record.key)?.hold();
     this.record = record;
     this.error = new VarveError(code, message, { cause, record: { topic, partition, offset } });
   }
@@ -44,6 +54,11 @@ export class RecordDecoder<K, V> {
    * plain producer can write one. An entity ignores it, and a projection would see an erasure.
    */
   stores: ReadonlySet<string> | undefined;
+  /**
+   * What the application may keep, so that the batch can be freed. Unlike a prefetched response, a
+   * copy that is made so late mostly dies young. Undefined leaves all to the collector.
+   */
+  #copies: CursorCopies | undefined;
   readonly #wantsBytes: boolean;
   readonly #decodeKey: Decoder;
   readonly #decodeValue: Decoder;
@@ -55,6 +70,7 @@ export class RecordDecoder<K, V> {
     options: {
       readonly key?: Serialization;
       readonly value?: Serialization;
+      readonly lendValues?: boolean;
       readonly onUnreadable?: OnUnreadable;
       readonly signal?: AbortSignal;
     },
@@ -69,17 +85,35 @@ export class RecordDecoder<K, V> {
     this.onUnreadable = onUnreadable;
     this.#decodeKey = retriableDecoderOf(key, 'key');
     this.#decodeValue = retriableDecoderOf(value, 'value');
+    const keepsValues = !flag('lendValues', options.lendValues ?? false) && !keepsNoBytes(value);
+    this.#copies = keepsValues ? 'all' : keepsNoBytes(key) ? 'headers' : 'keys and headers';
     this.#wantsBytes = key === 'bytes' && value === 'bytes';
     this.#maxDecompressedBytes = maxDecompressedBytes;
     this.#retries = retries;
     this.#signal = options.signal;
   }
 
+  /** Gives bytes as views of their response, which it leaves to the collector. */
+  static ofViews(maxDecompressedBytes: number): RecordDecoder<Uint8Array, Uint8Array> {
+    const decoder = new RecordDecoder<Uint8Array, Uint8Array>({}, maxDecompressedBytes);
+    decoder.#copies = undefined;
+    return decoder;
+  }
+
   /** Walks a batch; throws `VarveError`. */
-  cursorOf(batch: BatchView, reader: PartitionReader): RecordCursor {
+  cursorOf(fetched: FetchedBatch): RecordCursor {
+    const { batch, reader } = fetched;
+    const { sizeInBytes, recordCount, source } = batch;
+    const isKept =
+      this.#copies === undefined ||
+      (this.#copies === 'all' && sizeInBytes < COPIED_RECORD_BYTES * recordCount);
+    fetched.isBorrowed = !isKept && MessageMemory.of(source) !== undefined;
     try {
-      const maxDecompressedBytes = this.#maxDecompressedBytes;
-      return new RecordCursor(batch, { maxDecompressedBytes, givesBuffers: true });
+      return new RecordCursor(batch, {
+        maxDecompressedBytes: this.#maxDecompressedBytes,
+        givesBuffers: true,
+        copies: fetched.isBorrowed ? this.#copies : undefined,
+      });
     } catch (error) {
       throw corruption(error, reader);
     }
@@ -115,9 +149,12 @@ export class RecordDecoder<K, V> {
     return handled(this.#whenDecoded(record, result, untilMoved(reader), { isSerial: false }));
   }
 
-  /** A decoder that leaves the deserializers to `decodeRecord`. */
+  /** A decoder that leaves the deserializers to `decodeRecord`. Until then, hold a record's memory. */
   forBytes(): RecordDecoder<Uint8Array, Uint8Array> {
-    return new RecordDecoder({}, this.#maxDecompressedBytes);
+    const decoder = RecordDecoder.ofViews(this.#maxDecompressedBytes);
+    // Records that wait in `run` would each keep a slab of Node's pool if their values were copied.
+    if (this.#copies !== 'all') decoder.#copies = this.#copies;
+    return decoder;
   }
 
   /** For records that are decoded side by side, but become unreadable one at a time. */

@@ -47,6 +47,7 @@ export const groupOptionNames: {
   clientId: true,
   onAssigned: true,
   onRevoked: true,
+  lendValues: true,
   onUnreadable: true,
   decodeRetryMs: true,
   closeTimeoutMs: true,

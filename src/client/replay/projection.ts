@@ -56,9 +56,18 @@ export interface ProjectionDeps {
   readonly onClosed: () => void;
 }
 
-const { topics: _topics, from: _from, until: _until, ...readerNames } = consumerOptionNames;
+const {
+  topics: _topics,
+  from: _from,
+  until: _until,
+  lendValues: _lends,
+  ...readerNames
+} = consumerOptionNames;
 /** The options that a projection passes on to its replay. */
-export const replayNames: Record<keyof Omit<ReplayOptions, 'from' | 'until'>, boolean> = {
+export const replayNames: Record<
+  keyof Omit<ReplayOptions, 'from' | 'until' | 'lendValues'>,
+  boolean
+> = {
   onIncomplete: true,
   ...readerNames,
 };

@@ -5,12 +5,19 @@ import type { Offset } from '../../base/model/ids.ts';
 import { BATCH_HEADER_BYTES, type BatchView } from './batch-view.ts';
 import type { RecordHeader } from './record.ts';
 
+/** What a cursor copies, so that it outlives the memory of its batch. */
+export type CursorCopies = 'headers' | 'keys and headers' | 'all';
+
 export type RecordCursorOptions =
   /**
    * The most bytes that the records may have after decompression. More is a
    * `DecompressedTooLargeError`.
    */
-  | { readonly maxDecompressedBytes: number; readonly givesBuffers?: boolean }
+  | {
+      readonly maxDecompressedBytes: number;
+      readonly givesBuffers?: boolean;
+      readonly copies?: CursorCopies | undefined;
+    }
   /** The result of `recordsOf` for this batch, or `count` records in a row from it. */
   | { readonly records: Uint8Array; readonly count?: number };
 
@@ -32,6 +39,9 @@ export class RecordCursor {
   readonly #buffer: ArrayBufferLike;
   readonly #bufferAt: number;
   readonly #View: ViewClass;
+  readonly #copiesKeys: boolean;
+  readonly #copiesValues: boolean;
+  readonly #copiesHeaders: boolean;
   readonly #baseOffset: Offset;
   readonly #lastOffsetDelta: number;
   readonly #baseTimestamp: number;
@@ -51,11 +61,17 @@ export class RecordCursor {
   /** Decompresses the records. Throws `CorruptError`. */
   constructor(batch: BatchView, options: RecordCursorOptions) {
     const reader = readerOf(batch, options);
+    // Decompressed records have left the batch already.
+    const isInBatch = 'copies' in options && reader.bytes.buffer === batch.source.buffer;
+    const copies = isInBatch ? options.copies : undefined;
     this.#reader = reader;
     this.#limit = reader.position + reader.remaining;
     this.#buffer = reader.bytes.buffer;
     this.#bufferAt = reader.bytes.byteOffset;
     this.#View = 'givesBuffers' in options && options.givesBuffers ? BufferView : Uint8Array;
+    this.#copiesHeaders = copies !== undefined;
+    this.#copiesKeys = this.#copiesHeaders && copies !== 'headers';
+    this.#copiesValues = copies === 'all';
     this.#baseOffset = batch.baseOffset;
     this.#lastOffsetDelta = batch.lastOffset - batch.baseOffset;
     this.#baseTimestamp = batch.baseTimestamp;
@@ -168,11 +184,13 @@ export class RecordCursor {
   }
 
   get key(): Uint8Array | null {
-    return this.#view(this.#keyStart, this.#keyBytes);
+    const key = this.#view(this.#keyStart, this.#keyBytes);
+    return this.#copiesKeys && key !== null ? Buffer.from(key) : key;
   }
 
   get value(): Uint8Array | null {
-    return this.#view(this.#valueStart, this.#valueBytes);
+    const value = this.#view(this.#valueStart, this.#valueBytes);
+    return this.#copiesValues && value !== null ? Buffer.from(value) : value;
   }
 
   get hasKey(): boolean {
@@ -196,15 +214,24 @@ export class RecordCursor {
     if (this.#headerCount === 0) return NO_HEADERS;
     // A reader of their own would cost more than the rest of the record.
     const reader = this.#reader;
-    const { bytes } = reader;
+    const { bytes, position: end } = reader;
+    const start = this.#headersStart;
+    // One copy serves all headers.
+    const copy = this.#copiesHeaders ? Buffer.from(this.#view(start, end - start)!) : undefined;
+    const buffer = copy === undefined ? this.#buffer : copy.buffer;
+    const bufferAt = copy === undefined ? this.#bufferAt : copy.byteOffset - start;
     const headers = new Array<RecordHeader>(this.#headerCount);
-    reader.moveTo(this.#headersStart);
+    reader.moveTo(start);
     for (let i = 0; i < headers.length; i++) {
       const keyBytes = reader.varint();
       const at = reader.skip(keyBytes);
       const key = asciiName(bytes, at, keyBytes) ?? lenientUtf8.decode(this.#view(at, keyBytes)!);
       const valueBytes = reader.varint();
-      headers[i] = { key, value: this.#view(skipNullable(reader, valueBytes), valueBytes) };
+      const value =
+        valueBytes === -1
+          ? null
+          : new this.#View(buffer, bufferAt + reader.skip(valueBytes), valueBytes);
+      headers[i] = { key, value };
     }
     // The headers end the record, so the reader is where it was.
     return headers;

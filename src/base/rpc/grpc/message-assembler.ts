@@ -1,7 +1,13 @@
+import { MessageMemory } from '../message-memory.ts';
+import { SocketReads } from './socket-reads.ts';
+
 /**
  * gRPC's frame before a message: one byte that tells whether it is compressed, four for its length.
  */
 export const FRAME_BYTES = 5;
+/** A smaller message is cut from Node's pool. */
+const POOLED_BYTES = 32 * 1024;
+const HAS_NODES_HTTP2 = !('bun' in process.versions || 'deno' in process.versions);
 
 /**
  * Assembles the messages that a client receives on one stream. It copies each piece at once, while
@@ -12,6 +18,11 @@ export const FRAME_BYTES = 5;
  */
 export class MessageAssembler {
   readonly #maxMessageBytes: number;
+  /** Freeing reads helps only where the receiver frees its messages, too. */
+  #reads: SocketReads | undefined;
+  readonly #onFreed = (): void => {
+    if (HAS_NODES_HTTP2) this.#reads ??= new SocketReads();
+  };
   readonly #frame: Buffer = Buffer.alloc(FRAME_BYTES);
   /** The frame until it is whole, then the message. */
   #target: Buffer = this.#frame;
@@ -24,6 +35,7 @@ export class MessageAssembler {
   /** Returns the messages that end in `data`, frames included. Throws if one is too large. */
   write(data: Buffer): Buffer[] {
     const messages: Buffer[] = [];
+    this.#reads?.note(data);
     for (let at = 0; at < data.length;) {
       const copied = data.copy(this.#target, this.#filled, at);
       at += copied;
@@ -44,7 +56,11 @@ export class MessageAssembler {
         `a message of ${bytes} bytes is larger than the ${this.#maxMessageBytes} that are accepted`,
       );
     }
-    this.#target = Buffer.allocUnsafe(FRAME_BYTES + bytes);
+    const length = FRAME_BYTES + bytes;
+    this.#target =
+      length < POOLED_BYTES
+        ? Buffer.allocUnsafe(length)
+        : MessageMemory.allocate(length, this.#onFreed);
     this.#target.set(this.#frame);
   }
 }

@@ -86,6 +86,7 @@ export class HandlerPool {
     if (call.isOver) return;
     call.isOver = true;
     this.running.remove(call.slot);
+    if (outcome === 'finished') call.item.memory?.release();
     this.#deps.onEnded(call, outcome);
   }
 

@@ -1,3 +1,4 @@
+import { MessageMemory } from '../../../base/rpc/message-memory.ts';
 import type { ConsumerRecord } from '../../api/records.ts';
 import type { AnyRecord } from '../../client-env.ts';
 import { type BatchSource, RecordPuller } from '../../consumer/consumer-pullers.ts';
@@ -66,6 +67,7 @@ export class ItemReader {
     const { queue, decoder } = this.#deps;
     const item = queue.add(items, record.offset, sizeOf(record), bufferOf(record));
     const bytes = item.isView ? record : copyOf(record);
+    item.memory = MessageMemory.of(bytes.value ?? bytes.key)?.hold();
     if (this.#settings.onError !== undefined) item.source = withOwnFields(bytes);
     const decoded = decoder.decodeRecord(bytes, item);
     if (decoded instanceof Promise || decoded instanceof Unreadable || items.decoding.size > 0)

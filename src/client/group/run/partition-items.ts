@@ -1,4 +1,5 @@
 import type { Timer } from '../../../base/env/ports.ts';
+import type { MessageMemory } from '../../../base/rpc/message-memory.ts';
 import type { ConsumerRecord } from '../../api/records.ts';
 import type { AnyRecord } from '../../client-env.ts';
 import type { Failure } from '../../consumer/pull-iterator.ts';
@@ -34,6 +35,8 @@ export class RunItem {
   source: ConsumerRecord | undefined;
   /** Its bytes lie in `PartitionItems.viewed`. */
   isView = false;
+  /** Held until it is finished. After any other end, a handler or an error may still have its bytes. */
+  memory: MessageMemory | undefined;
   /** It counts in `PartitionItems.waiting`. */
   isCharged = false;
   /** Set from its first backoff on. */

@@ -128,3 +128,14 @@ test('a partition that filled the buffer alone gives way to later backlogs, and 
   expect(offsetsIn(records, 0)).toEqual(numbers(0, 81));
   expect(fetchedBytes()).toBeGreaterThan(170 * BATCH_BYTES);
 });
+
+test('a reader that only looks fetches little, and one that reads on gets the whole window', async () => {
+  const { fill, read, pass, fetchedBytes } = await reading(4, { prefetchBytes: 1_000_000 });
+  await fill(numbers(0, 4), 100);
+  await read(1);
+  await pass(1_000);
+  expect(fetchedBytes()).toBeLessThan(100 * BATCH_BYTES);
+  await read(100);
+  await pass(1_000);
+  expect(fetchedBytes()).toBe(400 * BATCH_BYTES);
+});

@@ -26,7 +26,7 @@ function decodeAll(
   batch: BatchView,
   reader: PartitionReader,
 ) {
-  const cursor = decoder.cursorOf(batch, reader);
+  const cursor = decoder.cursorOf({ batch, reader });
   const records: unknown[] = [];
   while (decoder.advance(cursor, reader)) records.push(decoder.decode(cursor, reader));
   return records as ConsumerRecord<unknown, unknown>[];
@@ -63,7 +63,7 @@ test('a value that cannot be read is an error that names its place', () => {
 test('a batch that decompresses to more than allowed is refused', () => {
   const decoder = new RecordDecoder({}, 1000);
   const batch = batchOf(['x'.repeat(5000)], 1);
-  expect(() => decoder.cursorOf(batch, readerAt(10))).toThrow(
+  expect(() => decoder.cursorOf({ batch, reader: readerAt(10) })).toThrow(
     'orders-1 cannot be read at offset 10',
   );
 });

@@ -6,7 +6,7 @@ import type { Version } from '../api/keys.ts';
 import { appliedState } from '../applied-state.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
-import { cloneState } from './clone-state.ts';
+import { repeatedCloner } from './clone-state.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
 
@@ -45,7 +45,7 @@ export class Reducer<State, Event> {
     topic: Pick<KeyedTopic, 'name' | 'codec'>,
     options: EntityDefinition<State, Event, never>,
   ) {
-    const { initial, apply, clone = cloneState, copyState = true } = options;
+    const { initial, apply, clone = repeatedCloner(), copyState = true } = options;
     if (typeof apply !== 'function') throw argumentError('option `apply` must be a function');
     const { withContext = apply.length > 2 } = options;
     if (typeof clone !== 'function') throw argumentError('option `clone` must be a function');

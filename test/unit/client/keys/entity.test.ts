@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { cloneState } from '../../../../src/client/keys/clone-state.ts';
+import { cloneState, repeatedCloner } from '../../../../src/client/keys/clone-state.ts';
 import { anotherClient } from '../../../support/client-world.ts';
 import { keysWorld, threeNodes } from './keys-world.ts';
 
@@ -209,6 +209,29 @@ test('a copy of a state shares nothing with it', () => {
       ? [one, ...(Symbol.iterator in one ? [...one] : Object.values(one)).flatMap(objectsOf)]
       : [];
   expect(objectsOf(copy).filter((one) => objectsOf(state).includes(one))).toEqual([]);
+});
+
+test('a later copy of a state is like the first', () => {
+  const clone = repeatedCloner();
+  const [twice, outside] = [{ a: 1 }, {}];
+  const tree = { list: [{ a: null }, [2]], outside, ...JSON.parse('{ "__proto__": { "a": 1 } }') };
+  const counter = {
+    n: 1,
+    get double() {
+      return 2 * this.n;
+    },
+  };
+  clone(tree);
+  outside.added = new Map([[1, {}]]);
+  const copy = clone(tree);
+  expect(copy).toEqual(tree);
+  expect(copy.list[0]).not.toBe(tree.list[0]);
+  expect(copy.outside.added.get(1)).not.toBe(outside.added.get(1));
+  const [shared, counters] = [[twice, twice], [counter]];
+  for (const _ of upTo(2)) {
+    expect(new Set(clone(shared)).size).toBe(1);
+    expect(Object.assign(clone(counters)[0], { n: 2 }).double).toBe(4);
+  }
 });
 
 test('close lets a command use the client, and an erasure reach the snapshot', async () => {

@@ -1,3 +1,4 @@
+import { IS_NODE } from '../../env/runtime.ts';
 import { MessageMemory } from '../message-memory.ts';
 import { SocketReads } from './socket-reads.ts';
 
@@ -7,7 +8,6 @@ import { SocketReads } from './socket-reads.ts';
 export const FRAME_BYTES = 5;
 /** A smaller message is cut from Node's pool. */
 const POOLED_BYTES = 32 * 1024;
-const HAS_NODES_HTTP2 = !('bun' in process.versions || 'deno' in process.versions);
 
 /**
  * Assembles the messages that a client receives on one stream. It copies each piece at once, while
@@ -21,7 +21,7 @@ export class MessageAssembler {
   /** Freeing reads helps only where the receiver frees its messages, too. */
   #reads: SocketReads | undefined;
   readonly #onFreed = (): void => {
-    if (HAS_NODES_HTTP2) this.#reads ??= new SocketReads();
+    if (IS_NODE) this.#reads ??= new SocketReads();
   };
   readonly #frame: Buffer = Buffer.alloc(FRAME_BYTES);
   /** The frame until it is whole, then the message. */

@@ -35,7 +35,7 @@ test.each([
   ['values of varve/client', 10, values.length],
   ['methods of varve/client', 197, count(client, METHOD)],
   ['methods of Admin', 83, count(named(/Methods$/), METHOD)],
-  ['fields of options', 159, count(named(/Options?$/), FIELD)],
+  ['fields of options', 160, count(named(/Options?$/), FIELD)],
   ['names of varve/testing', 11, testing.length],
   ['names of varve', 7, server.length],
   ['commands', 105, commandsOf(buildProgram({ output: { columns: 80 } } as never))],

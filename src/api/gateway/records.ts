@@ -116,7 +116,7 @@ export class RecordCache {
 
   #mustWait(next: FetchedBatch): boolean {
     if (!this.#hasRecords) return false;
-    next.cursor ??= this.#decoder.cursorOf(next.batch, next.reader);
+    next.cursor ??= this.#decoder.cursorOf(next);
     return contentBytesOf(next) > LARGE_BATCH_BYTES;
   }
 

@@ -318,6 +318,7 @@ const all: readonly Suite[] = [
   property('projections', 8),
   property('raft-hostile', 1),
   property('records', 1),
+  property('shared-batches', 10),
   property('replication', 150, 10),
   property('schedule-window', 1),
   property('tail-checks', 300),

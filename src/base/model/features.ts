@@ -63,6 +63,9 @@ export const SECOND_CLOCK_LEVEL = 9;
 /** From this level on, every leader can add the principal of a writer to its records. */
 export const PRINCIPALS_LEVEL = 9;
 
+/** From this level on, small appends to keys share batches. */
+export const SHARED_BATCHES_LEVEL = 9;
+
 /** From this level on, all nodes know `Caller.isRehearsal`. */
 export const REHEARSALS_LEVEL = 9;
 

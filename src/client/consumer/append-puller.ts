@@ -26,9 +26,9 @@ interface Append<K, V> {
  * Hands out each append as one item, and other records one by one. The position never stands within
  * an append.
  *
- * An append is one batch. It ends where the batch has no more records, as compaction may have
- * removed the one at its last offset. Only a copy or import of a store packs several appends into a
- * batch, and there each begins with its id.
+ * An append lies within one batch. It ends at the next id, or where the batch has no more records, as
+ * compaction may have removed the one at its last offset. Ids count only in the batches that a leader
+ * or a copy has packed several appends into.
  */
 export class AppendPuller<K, V> implements Puller<AtomicWrite<K, V>> {
   readonly #source: BatchSource;
@@ -69,7 +69,7 @@ export class AppendPuller<K, V> implements Puller<AtomicWrite<K, V>> {
     this.#batch = undefined;
     const begin = (items: Decoded<K, V>[]): Pulled<K, V> => {
       const whole = { reader, generation, items, nextOffset: batch.nextOffset };
-      // Only copied events keep their own timestamps.
+      // Only in those do the events have timestamps of their own.
       this.#appends = batch.timestampType === 'append' ? [whole] : splitAtIds(whole);
       return this.#next();
     };
@@ -113,28 +113,30 @@ export class AppendPuller<K, V> implements Puller<AtomicWrite<K, V>> {
   #handOut(
     append: Append<K, V>,
     records: readonly ConsumerRecord<K, V>[],
-  ): ConsumedBatch<K, V> | undefined {
+  ): AtomicWrite<K, V> | undefined {
     const { reader } = append;
     if (reader.generation !== append.generation) return undefined;
     for (const { offset } of records) reader.handOut(offset);
     const nextOffset = Math.min(append.nextOffset, reader.endOffset);
     this.#source.advance(reader, nextOffset);
     const { topic, partition } = reader;
-    return records.length === 0 ? undefined : { topic, partition, records, nextOffset };
+    // One record is whole by itself, so a projection need not copy its state for it.
+    return records.length <= 1 ? records[0] : { topic, partition, records, nextOffset };
   }
 }
 
 /** Returns the last append first. */
 function splitAtIds<K, V>(whole: Append<K, V>): Append<K, V>[] {
   const appends: Append<K, V>[] = [];
-  const items = [...whole.items];
+  const { reader, generation, items } = whole;
   let { nextOffset } = whole;
-  for (let at = items.length - 1; at > 0; at--) {
+  for (let at = items.length - 1, end = items.length; at >= 0; at--) {
     const item = items[at]!;
     const record = item instanceof Unreadable ? item.record : item;
-    if (!beginsAppend(record)) continue;
-    appends.push({ ...whole, items: items.splice(at), nextOffset });
+    if (at > 0 && !beginsAppend(record)) continue;
+    appends.push({ reader, generation, items: items.slice(at, end), nextOffset });
     nextOffset = record.offset;
+    end = at;
   }
-  return [...appends, { ...whole, items, nextOffset }];
+  return appends.length > 0 ? appends : [whole];
 }

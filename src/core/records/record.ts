@@ -55,6 +55,14 @@ export function writeRecord(writer: ByteWriter, record: NewRecord, place: Record
   if (headers.length > 0) putHeaders(bytes, at, headers);
 }
 
+/** The most bytes of a record among fewer than a million, whose times are within 17 minutes. */
+export function mostBytesOf(record: NewRecord): number {
+  const body = bodyBytes(record, FAR_PLACE);
+  return varintBytes(body) + body;
+}
+
+const FAR_PLACE: RecordPlace = { offsetDelta: 1_000_000, timestampDelta: 1_000_000 };
+
 function bodyBytes(record: NewRecord, place: RecordPlace): number {
   const headers = record.headers ?? NO_HEADERS;
   let bytes = 1 + varlongBytes(place.timestampDelta) + varintBytes(place.offsetDelta);

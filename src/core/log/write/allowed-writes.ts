@@ -42,7 +42,7 @@ export function checkWriter(
     case 'all':
       return null;
     case 'appends':
-      return origin === 'append' ? null : ONLY_APPENDS;
+      return origin === 'append' || origin === 'shared' ? null : ONLY_APPENDS;
     case 'erasures':
       return batches.every((each) => markersIn(each).length === each.recordCount)
         ? null

@@ -10,10 +10,11 @@ import { checkClientBatch } from '../../records/validate-batch.ts';
 import { hasVersions, isCompacted, type TopicLogConfig } from '../topic-config.ts';
 
 /** See `AppendOrigin`. */
-export type LedOrigin = 'client' | 'delivery' | 'append' | 'copy' | 'transaction' | 'coordinator';
+export type LedOrigin =
+  'client' | 'delivery' | 'append' | 'shared' | 'copy' | 'transaction' | 'coordinator';
 
 export const getsAppendTime = (config: TopicLogConfig, origin: LedOrigin): boolean =>
-  config.messageTimestampType === 'LogAppendTime' && origin !== 'copy';
+  config.messageTimestampType === 'LogAppendTime' && origin !== 'copy' && origin !== 'shared';
 
 /**
  * Returns why this broker, as the leader, may not append the batches; `null` if it may.

@@ -38,6 +38,7 @@ import {
  * - `delivery`: like `client`, for scheduled records that are due.
  * - `append`, `copy`: like `client`, for an append to keys, and for the batches of another event
  * store, which keep their timestamps.
+ * - `shared`: like `append`, for a batch of several appends. Each keeps the time that the leader gave it.
  * - `leader`: this broker is a follower and keeps the offsets and epochs of the batches.
  * - `leader-of-old`: the same, for batches that were stored before leaders checked headers. The
  * times in those headers are only claims of clients.

@@ -2,6 +2,7 @@ import { Compression } from '../../../base/codec/compression.ts';
 import { TimeSlices } from '../../../base/env/time-slices.ts';
 import type { Caller } from '../../../base/model/caller.ts';
 import { ApiError, Errors } from '../../../base/model/errors.ts';
+import { SHARED_BATCHES_LEVEL } from '../../../base/model/features.ts';
 import type { Offset } from '../../../base/model/ids.ts';
 import type {
   KeyAppend,
@@ -11,13 +12,17 @@ import type {
 import type { RequestMemory } from '../../../base/rpc/memory/request-memory.ts';
 import type { PartitionMeters } from '../../../core/broker/monitoring/partition-meters.ts';
 import { offsetOf, type Pointer } from '../../../core/log/derived/keys/entries.ts';
-import type { Appended } from '../../../core/log/write/log-appender.ts';
+import type { AppendOutcome } from '../../../core/log/write/log-appender.ts';
+import { metadataLevel } from '../../../core/metadata/image.ts';
 import { withAppendId } from '../../../core/records/append-id.ts';
 import { BatchBuilder } from '../../../core/records/batch-builder.ts';
+import { BATCH_HEADER_BYTES } from '../../../core/records/batch-view.ts';
 import { withPrincipal } from '../../../core/records/principal-header.ts';
+import { mostBytesOf, type NewRecord } from '../../../core/records/record.ts';
 import type { AppendLink } from './append-link.ts';
 import { checkDeduplicated, findOriginal } from './deduplication.ts';
 import { idBytes, type KeyDeps, KeyedPartition } from './keyed-partition.ts';
+import { SHARED_BYTES, SharedBatch, type Stored } from './shared-batch.ts';
 import { byKey, type PlacedRecord, readAppend, versionsOf } from './stored-records.ts';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
@@ -48,7 +53,7 @@ export interface AppendGuard {
 export type AppendResult = Omit<KeyAppended, 'correlationId' | 'error'>;
 
 /**
- * Appends one batch if its conditions hold. The check sees records that are not committed yet, so
+ * Stores an append if its conditions hold. The check sees records that are not committed yet, so
  * each response waits until the records that it rests on are.
  *
  * @throws ApiError
@@ -70,19 +75,29 @@ export async function appendToKeys(
   const nowMs = deps.clock.wallMs();
   const { hasPrincipalHeader } = keyed.partition.log.config;
   const principal = hasPrincipalHeader ? deps.caller.principal : undefined;
-  const batch = batchOf(keyed.isLookup ? records : withWriter(records, principal), id, nowMs);
-  const bytes = batch.length < CHARGED_FROM_BYTES ? 0 : 2 * batch.length;
+  const written = recordsOf(keyed, records, id, principal, nowMs);
+  const size = written.reduce((sum, record) => sum + mostBytesOf(record), 0);
+  const bytes = size < CHARGED_FROM_BYTES ? 0 : 2 * size;
+  let mayShare = !guard && !link && size < SHARED_BYTES / 2 && canShare(deps, keyed, append, keys);
   if (bytes > 0 && !deps.memory.tryTake(bytes)) throw new ApiError(Errors.BROKER_OVERLOADED);
   try {
     // For each of `idKeys`, an entry of the id that is forgotten, or that of a write to other keys.
     const dismissed: Pointer[] = [];
     for (let tables = keyed.currentTables; ; tables = undefined) {
       tables ??= await keyed.tables();
-      const hashes = conditions.map(({ key }) => tables.hashOfKey(key));
-      for (const { key } of idKeys) hashes.push(tables.hashOfId(tables.hashOfKey(key), id!));
-      if (guard !== undefined) for (const key of guard.keys) hashes.push(tables.hashOfKey(key));
-      const newest = tables.newestAtHand(hashes) ?? (await tables.lookUp(hashes))();
-      // From here to the append nothing waits, so no other record can come between.
+      const ofKey = tables.hashOfKey(keys[0]!);
+      const hashOf = (key: Uint8Array) => (isSame(key, keys[0]!) ? ofKey : tables.hashOfKey(key));
+      const hashes = conditions.map(({ key }) => hashOf(key));
+      for (const { key } of idKeys) hashes.push(tables.hashOfId(hashOf(key), id!));
+      if (guard !== undefined) for (const key of guard.keys) hashes.push(hashOf(key));
+      SharedBatch.makeWay(keyed.partition, mayShare ? ofKey : undefined);
+      let newest = tables.newestAtHand(hashes);
+      if (newest === undefined) {
+        const withMemory = await tables.lookUp(hashes);
+        SharedBatch.makeWay(keyed.partition, mayShare ? ofKey : undefined);
+        newest = withMemory();
+      }
+      // From here to the write or the shared batch nothing waits, so no record can come between.
       if (newest === undefined || keyed.currentTables !== tables) continue;
       // The id comes first: the version that a repeat expects is outdated by its own first attempt.
       // The first key comes last: under it any write with the id counts, whatever its other keys.
@@ -118,12 +133,29 @@ export async function appendToKeys(
         await checking;
         continue;
       }
+      if (mayShare) {
+        const checkedMs = deps.clock.wallMs();
+        for (const record of written) record.timestampMs = checkedMs;
+        const stored = await SharedBatch.join(
+          { keyed, ofKey, records: written, bytes: size },
+          deps.timers,
+          (all, allBytes, isShared) => {
+            const outcome = store(deps, keyed, all, allBytes, isShared ? 'shared' : 'append');
+            return outcome.ok ? outcome : undefined;
+          },
+        );
+        if (stored !== undefined) return succeeded(keyed, records, stored, principal);
+        mayShare = false;
+        continue;
+      }
       link?.check(keyed.partition.leader);
-      const { baseOffset, lastOffset, logAppendTimeMs } = store(deps, keyed, batch, records.length);
+      const outcome = store(deps, keyed, written, size, 'append');
+      if (!outcome.ok) throw new ApiError(outcome.error, outcome.detail);
+      const { baseOffset, lastOffset, logAppendTimeMs } = outcome;
       link?.end(true);
       await keyed.committed(lastOffset);
-      const timestampMs = logAppendTimeMs < 0 ? nowMs : logAppendTimeMs;
-      return { ...resultOf(keyed, placedAt(baseOffset, records), false, timestampMs), principal };
+      const timestampMs = logAppendTimeMs < 0 ? written[0]!.timestampMs : logAppendTimeMs;
+      return succeeded(keyed, records, { baseOffset, timestampMs }, principal);
     }
   } finally {
     deps.memory.give(bytes);
@@ -141,35 +173,54 @@ function checkAppend({ records, conditions, timeoutMs }: KeyAppend): void {
     );
 }
 
-function withWriter(records: readonly KeyRecord[], principal: string | undefined): KeyRecord[] {
-  const bytes = principal === undefined ? undefined : Buffer.from(principal);
-  return records.map((record) => ({ ...record, headers: withPrincipal(record.headers, bytes) }));
-}
+/**
+ * Within a batch only its id tells where an append begins. So its first record must not be removed
+ * before the others, as the erasure of one of several keys does, or the compaction of a table.
+ */
+const canShare = (
+  { replicas }: AppendDeps,
+  { isLookup, isTable }: KeyedPartition,
+  { id, records }: KeyAppend,
+  keys: readonly Uint8Array[],
+): boolean =>
+  id !== '' &&
+  !isLookup &&
+  (!isTable || records.length === 1) &&
+  keys.every((key) => isSame(key, keys[0]!)) &&
+  metadataLevel(replicas.image) >= SHARED_BATCHES_LEVEL;
 
-function batchOf(
+const isSame = (a: Uint8Array, b: Uint8Array): boolean => a === b || Buffer.compare(a, b) === 0;
+
+/** The records as the log gets them. */
+function recordsOf(
+  { isLookup }: KeyedPartition,
   records: readonly KeyRecord[],
   id: Uint8Array | undefined,
+  principal: string | undefined,
   timestampMs: number,
-): Uint8Array {
-  const builder = new BatchBuilder({ compression: Compression.none });
-  for (const { key, value = null, headers: given } of records) {
+): (NewRecord & { timestampMs: number })[] {
+  const writer = principal === undefined ? undefined : Buffer.from(principal);
+  return records.map(({ key, value = null, headers: given }, at) => {
     const own = given.map((header) => ({ key: header.key, value: header.value ?? null }));
-    const headers = withAppendId(own, builder.recordCount === 0 ? id : undefined);
-    builder.append({ key, value, headers, timestampMs });
-  }
-  return builder.build();
+    const named = isLookup ? own : withPrincipal(own, writer);
+    return { key, value, headers: withAppendId(named, at === 0 ? id : undefined), timestampMs };
+  });
 }
 
 function store(
   { partitionMeters }: AppendDeps,
-  keyed: KeyedPartition,
-  batch: Uint8Array,
-  recordCount: number,
-): Appended {
-  const outcome = keyed.partition.append(batch, 'append', 'all');
-  if (!outcome.ok) throw new ApiError(outcome.error, outcome.detail);
-  const { producedRecords, producedBytes } = partitionMeters.of(keyed.partition.topicPartition);
-  producedRecords.add(recordCount);
+  { partition }: KeyedPartition,
+  records: readonly NewRecord[],
+  bytes: number,
+  origin: 'append' | 'shared',
+): AppendOutcome {
+  const builder = new BatchBuilder({ compression: Compression.none }, BATCH_HEADER_BYTES + bytes);
+  for (const record of records) builder.append(record);
+  const batch = builder.build();
+  const outcome = partition.append(batch, origin, 'all');
+  if (!outcome.ok) return outcome;
+  const { producedRecords, producedBytes } = partitionMeters.of(partition.topicPartition);
+  producedRecords.add(records.length);
   producedBytes.add(batch.length);
   return outcome;
 }
@@ -202,16 +253,15 @@ async function reordered(
   await keyed.committed(at);
   const { records: stored, endOffset } = await readAppend(keyed.partition, at);
   const theirs = byKey(stored);
-  const isSame =
+  const isRepeat =
     theirs.size === ours.length && [...byKey(ours).keys()].every((key) => theirs.has(key));
-  return isSame ? { ...resultOf(keyed, stored, true), endOffset } : undefined;
+  return isRepeat ? { ...resultOf(keyed, stored, true), endOffset } : undefined;
 }
 
 /** One record for each key. */
 function distinctKeys(records: readonly KeyRecord[]): KeyRecord[] {
   const first = records[0]!.key;
-  if (records.every(({ key }) => key === first || Buffer.compare(key, first) === 0))
-    return [records[0]!];
+  if (records.every(({ key }) => isSame(key, first))) return [records[0]!];
   return [...byKey(records).values()];
 }
 
@@ -234,15 +284,24 @@ async function conflicting(
 const placedAt = (baseOffset: Offset, records: readonly KeyRecord[]): PlacedRecord[] =>
   records.map(({ key, value }, index) => ({ key, value, offset: baseOffset + index }));
 
+const succeeded = (
+  keyed: KeyedPartition,
+  records: readonly KeyRecord[],
+  { baseOffset, timestampMs }: Stored,
+  principal: string | undefined,
+): AppendResult => resultOf(keyed, placedAt(baseOffset, records), false, timestampMs, principal);
+
 const resultOf = (
   { isTable }: KeyedPartition,
   records: readonly PlacedRecord[],
   duplicate: boolean,
   timestampMs?: number,
+  principal?: string,
 ): AppendResult => ({
   versions: versionsOf(records, isTable),
   conflicts: [],
   duplicate,
   endOffset: records.at(-1)!.offset + 1,
   timestampMs,
+  principal,
 });

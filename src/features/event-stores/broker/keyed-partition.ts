@@ -187,23 +187,22 @@ export class KeyedPartition {
 
   /** Resolves when all in-sync replicas have the record at this offset. */
   committed(at: Offset): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const settle = (error: ProtocolError | null): void => {
-        if (error === null) resolve();
-        else
-          reject(
-            new ApiError(
-              asMoved(error),
-              `${this.name} is not known to have committed offset ${at}: ${error.message}`,
-            ),
-          );
-      };
-      this.partition.whenSafe('all', {
-        offset: offsetAfter(at, 1),
-        deadlineMs: this.deadlineMs,
-        settle,
-      });
-    });
+    return new Promise((resolve, reject) => this.whenCommitted(at, resolve, reject));
+  }
+
+  whenCommitted(at: Offset, resolve: () => void, reject: (error: ApiError) => void): void {
+    const settle = (error: ProtocolError | null): void => {
+      if (error === null) resolve();
+      else
+        reject(
+          new ApiError(
+            asMoved(error),
+            `${this.name} is not known to have committed offset ${at}: ${error.message}`,
+          ),
+        );
+    };
+    const { deadlineMs } = this;
+    this.partition.whenSafe('all', { offset: offsetAfter(at, 1), deadlineMs, settle });
   }
 
   /**

@@ -102,8 +102,8 @@ function readsFor(offsets: readonly Offset[], span: number): PlannedRead[] {
 
 /**
  * What the log still has of the committed append that begins at an offset, and where that ends.
- * In a copy of a topic, one batch has many appends, each beginning with its id, and the last one may
- * go on in the next batch.
+ * A batch may have many appends, each beginning with its id. In a mirror the last one may go on in the
+ * next batch.
  *
  * @param count its number of records, if known. Later batches are read only for that many. Without
  *   it they are read while they are of the producer that wrote the first; an append has none.

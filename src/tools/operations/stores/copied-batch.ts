@@ -24,7 +24,7 @@ export interface CopiedBatch {
  * It is thus stored in the same step as the events, and no reader sees it.
  */
 export const positionOf = (batch: BatchView): number | undefined =>
-  batch.timestampType === 'append'
+  batch.timestampType === 'append' || batch.baseSequence < 0
     ? undefined
     : batch.producerEpoch * SEQUENCES + batch.baseSequence;
 

@@ -93,6 +93,22 @@ export class RecordCursor {
   }
 
   /**
+   * Moves on to the first record at or after an offset. Returns false if there is none. Where offsets
+   * have no gaps, it reads only the lengths of the records between.
+   */
+  advanceTo(offset: number): boolean {
+    const reader = this.#reader;
+    if (this.#recordsLeft === this.#lastOffsetDelta - this.#offsetDelta) {
+      const count = Math.max(0, Math.min(offset - this.offset - 1, this.#recordsLeft));
+      for (let left = count; left > 0; left--) reader.skip(reader.varint());
+      this.#recordsLeft -= count;
+      this.#offsetDelta += count;
+    }
+    while (this.advance()) if (this.offset >= offset) return true;
+    return false;
+  }
+
+  /**
    * Reads a record without headers whose numbers take at most two bytes each. Most records are like
    * that. For any other record, or a malformed one, it returns false and changes nothing.
    */

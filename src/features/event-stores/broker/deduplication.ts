@@ -75,7 +75,7 @@ async function plainRecordTime(partition: Partition, at: Offset): Promise<number
     for (const batch of read.batches.flatMap(splitBatches)) {
       if (batch.isTransactional) continue;
       const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
-      while (cursor.advance()) if (cursor.offset === at) return cursor.timestamp;
+      if (cursor.advanceTo(at) && cursor.offset === at) return cursor.timestamp;
     }
     return undefined;
   } finally {

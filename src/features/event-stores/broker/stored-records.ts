@@ -11,10 +11,11 @@ import { type CachedRecords, sizeOf } from './record-cache.ts';
 
 /** A response ends with the record that reaches this size. */
 const RESPONSE_BYTES = 1024 * 1024;
-/** Records that are at most this many offsets apart share a read. */
-const NEAR = 32;
+/** Records that are at most this far apart share a read, which costs more than these bytes. */
+const NEAR_BYTES = 24 * 1024;
+/** How far the records of one read may reach. */
+const READ_BYTES = 64 * 1024;
 const ONE_BATCH: ReadOptions = { purpose: 'point', maxBytes: 1, isolation: 'read_committed' };
-const NEIGHBOURS: ReadOptions = { ...ONE_BATCH, purpose: 'nearby', maxBytes: 64 * 1024 };
 /** Each read of a file waits for a thread, so the reads for one response overlap. */
 const READS_AT_A_TIME = 16;
 
@@ -40,35 +41,35 @@ export async function readRecords(
 ): Promise<FoundRecords> {
   const ascending = offsets[0]! > offsets.at(-1)! ? offsets.toReversed() : offsets;
   const records: KeyRecord[] = [];
-  const atHand = new Map<number, KeyRecord>();
-  const asked = new Set<number>();
-  const find = (at: number): KeyRecord | undefined => atHand.get(at) ?? cache?.get(at);
-  let span = 0;
+  /** Undefined for an offset that was read, and has no record. */
+  const atHand = new Map<number, KeyRecord | undefined>();
+  const isUnread = (at: number): boolean => !atHand.has(at) && cache?.get(at) === undefined;
+  let sizes: Sizes | undefined;
+  const read = async ({ from, options }: PlannedRead): Promise<void> => {
+    const found = await readFrom(partition, from, options, nextAmong(ascending), !!cache);
+    const next = nextAmong(ascending);
+    for (let at = next(from); at === from || at! < found.nextOffset; at = next(at! + 1))
+      if (!atHand.has(at!)) atHand.set(at!, undefined);
+    for (const record of found.records) {
+      atHand.set(record.offset, record);
+      cache?.add(record);
+    }
+    sizes = found.sizes ?? sizes;
+  };
   let missing: Offset | undefined;
   let count = 0;
   for (let bytes = 0; count < offsets.length && bytes < RESPONSE_BYTES; count++) {
     const at = offsets[count]!;
-    let record = find(at);
-    if (record === undefined && !asked.has(at)) {
-      // The first read tells how large batches are, and how many more records the response is
-      // likely to take.
-      const fitting =
-        span === 0 || bytes === 0 ? 1 : Math.ceil(((RESPONSE_BYTES - bytes) * count) / bytes);
-      const next = offsets.slice(count, count + Math.min(fitting, READS_AT_A_TIME));
-      const reads = readsFor(
-        next.filter((each) => find(each) === undefined),
-        span,
-      );
-      const readOne = ({ from, options }: PlannedRead) =>
-        readFrom(partition, from, options, nextAmong(ascending));
-      for (const found of await Promise.all(reads.map(readOne))) {
-        span = Math.max(span, found.span);
-        for (const each of found.records) {
-          atHand.set(each.offset, each);
-          cache?.add(each);
-        }
-      }
-      for (const { from } of reads) asked.add(from);
+    // The first read tells how large batches are, and how many more records the response is likely
+    // to take.
+    if (sizes !== undefined && bytes > 0 && isUnread(at)) {
+      const fitting = Math.ceil(((RESPONSE_BYTES - bytes) * count) / bytes);
+      const next = offsets.slice(count, count + fitting).values().filter(isUnread);
+      await Promise.all(readsFor(next, sizes).map(read));
+    }
+    let record = atHand.get(at) ?? cache?.get(at);
+    if (record === undefined && !atHand.has(at)) {
+      await read({ from: at, options: ONE_BATCH });
       record = atHand.get(at);
     }
     if (record === undefined) {
@@ -83,21 +84,38 @@ export async function readRecords(
 
 interface PlannedRead {
   readonly from: Offset;
-  options: ReadOptions;
+  readonly options: ReadOptions;
 }
 
-/**
- * The first read is that of the first offset. Offsets that may share a batch of `span` offsets get
- * one read.
- */
-function readsFor(offsets: readonly Offset[], span: number): PlannedRead[] {
-  const reads: PlannedRead[] = [];
-  for (const [index, from] of offsets.entries()) {
-    const distance = from - (offsets[index - 1] ?? Number.NEGATIVE_INFINITY);
-    if (Math.abs(distance) > Math.max(NEAR, span)) reads.push({ from, options: ONE_BATCH });
-    else if (distance > 0 && distance <= NEAR) reads.at(-1)!.options = NEIGHBOURS;
+/** The bytes that an offset and a batch take on average. */
+interface Sizes {
+  readonly offset: number;
+  readonly batch: number;
+}
+
+/** The reads that probably bring the first of these offsets, which rise or fall. */
+function readsFor(offsets: Iterable<Offset>, sizes: Sizes): PlannedRead[] {
+  const bytesBetween = (a: Offset, b: Offset): number => Math.abs(a - b) * sizes.offset;
+  // Large batches are read one by one.
+  const isLarge = sizes.batch > READ_BYTES / 2;
+  const runs: { readonly first: Offset; last: Offset }[] = [];
+  for (const at of offsets) {
+    const run = runs.at(-1);
+    const isNear =
+      run !== undefined &&
+      bytesBetween(run.last, at) <= Math.max(NEAR_BYTES, sizes.batch) &&
+      (isLarge || bytesBetween(run.first, at) <= READ_BYTES);
+    if (isNear) run.last = at;
+    else if (runs.length === READS_AT_A_TIME) break;
+    else runs.push({ first: at, last: at });
   }
-  return reads;
+  return runs.map(({ first, last }) => {
+    if (first === last || isLarge) return { from: first, options: ONE_BATCH };
+    // The run begins and ends within a batch, and the sizes are only a guess.
+    const maxBytes = Math.ceil(1.25 * bytesBetween(first, last) + 2 * sizes.batch);
+    const from = Math.min(first, last) as Offset;
+    return { from, options: { ...ONE_BATCH, purpose: 'nearby', maxBytes } };
+  });
 }
 
 /**
@@ -160,8 +178,8 @@ function nextAmong(ascending: readonly number[]): NextWanted {
 
 interface BatchesRead {
   readonly records: KeyRecord[];
-  /** The most offsets that one of the batches has. */
-  readonly span: number;
+  /** Undefined if there was no batch. */
+  readonly sizes: Sizes | undefined;
   readonly nextOffset: number;
   /** That of the last batch. */
   readonly producerId: number;
@@ -172,41 +190,42 @@ async function readFrom(
   from: Offset,
   options: ReadOptions,
   nextWanted: NextWanted,
+  isKept = false,
 ): Promise<BatchesRead> {
   const read = await partition.read(from, options);
   const records: KeyRecord[] = [];
-  let span = 1;
   let producerId: number = NO_PRODUCER_ID;
   // Retention may have deleted the record since the index was asked.
   if (!read.ok && from < partition.log.logStartOffset)
-    return { records, span, nextOffset: from, producerId };
+    return { records, sizes: undefined, nextOffset: from, producerId };
   if (!read.ok) throw new ApiError(read.error, read.detail);
-  for (const batch of read.batches.flatMap(splitBatches)) {
+  const batches = read.batches.flatMap(splitBatches);
+  const span = (batches.at(-1)?.nextOffset ?? 0) - (batches[0]?.baseOffset ?? 0);
+  const sizes = span > 0 ? { offset: read.bytes / span, batch: read.bytes / batches.length } : undefined;
+  for (const batch of batches) {
     const { baseOffset, nextOffset } = batch;
-    span = Math.max(span, nextOffset - baseOffset);
     producerId = batch.producerId;
     let wanted = nextWanted(baseOffset) ?? nextOffset;
     if (wanted >= nextOffset) continue;
     const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
-    while (wanted < nextOffset && cursor.advance()) {
+    while (wanted < nextOffset && cursor.advanceTo(wanted)) {
       const { offset } = cursor;
-      if (offset < wanted) continue;
-      if (nextWanted(offset) === offset && cursor.hasKey) records.push(recordAt(cursor));
+      if (nextWanted(offset) === offset && cursor.hasKey) records.push(recordAt(cursor, isKept));
       wanted = nextWanted(offset + 1) ?? nextOffset;
     }
   }
   read.release?.();
-  return { records, span, nextOffset: read.nextOffset, producerId };
+  return { records, sizes, nextOffset: read.nextOffset, producerId };
 }
 
 /**
- * The record gets memory of its own, as the cache counts only its bytes. A view would keep its
- * whole batch, and a small `Buffer` the whole pool from which Node cut it.
+ * A view would keep the whole batch. A record that the cache keeps does not even come from Node's
+ * pool of small buffers, as the cache counts only its own bytes.
  */
-function recordAt({ key, value, headers, offset, timestamp }: RecordCursor): KeyRecord {
+function recordAt({ key, value, headers, offset, timestamp }: RecordCursor, isKept: boolean): KeyRecord {
   let size = key!.length + (value?.length ?? 0);
   for (const header of headers) size += header.value?.length ?? 0;
-  const memory = Buffer.allocUnsafeSlow(size);
+  const memory = isKept ? Buffer.allocUnsafeSlow(size) : Buffer.allocUnsafe(size);
   let end = 0;
   const copy = (bytes: Uint8Array | null): Uint8Array | undefined => {
     if (bytes === null) return undefined;

@@ -7,8 +7,9 @@ import { producerId } from '../../src/base/model/ids.ts';
 import { BatchBuilder } from '../../src/core/records/batch-builder.ts';
 import { BATCH_HEADER_BYTES, BatchField, BatchView } from '../../src/core/records/batch-view.ts';
 import { readControlRecord } from '../../src/core/records/control-batch.ts';
-import type { NewRecord } from '../../src/core/records/record.ts';
-import { RecordCursor } from '../../src/core/records/record-cursor.ts';
+import { rebuildBatch } from '../../src/core/records/rebuild-batch.ts';
+import { mostBytesOf, type NewRecord } from '../../src/core/records/record.ts';
+import { RecordCursor, recordsOf } from '../../src/core/records/record-cursor.ts';
 import { checkClientBatch, splitBatches } from '../../src/core/records/validate-batch.ts';
 import { effort } from '../support/effort.ts';
 
@@ -267,4 +268,29 @@ describe('record batches', () => {
       { numRuns: effort(2000) },
     );
   });
+});
+
+test('`advanceTo` reaches the record that single steps reach, also among gaps', async () => {
+  const steps = fc.array(fc.nat(15), { maxLength: 8 });
+  await fc.assert(
+    fc.property(newRecords, fc.array(fc.nat(39)), steps, (given, removed, steps) => {
+      const records = given.map((record) => ({ ...record, timestampMs: 1 }));
+      const whole = new BatchView(build(records, Compression.none), 0);
+      const most = records.reduce((sum, record) => sum + mostBytesOf(record), BATCH_HEADER_BYTES);
+      expect(whole.sizeInBytes).toBeLessThanOrEqual(most);
+      const isKept = records.map((_, at) => !removed.includes(at));
+      const kept = { records: recordsOf(whole, MAX), isKept, latestMs: 1, deleteHorizonMs: -1 };
+      const batch = new BatchView(rebuildBatch(whole, kept), 0);
+      const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX });
+      let at = -1;
+      for (const step of steps) {
+        const wanted = at + step;
+        at = isKept.indexOf(true, Math.max(wanted, at + 1));
+        expect(cursor.advanceTo(wanted)).toBe(at >= 0);
+        if (at < 0) return;
+        expect([cursor.offset, cursor.value]).toEqual([at, records[at].value]);
+      }
+    }),
+    { numRuns: effort(300) },
+  );
 });

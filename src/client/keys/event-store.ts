@@ -57,7 +57,10 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     const change = this.#changeOf(key, events, options?.expected, options?.eventHeaders);
     onlyKnown('`append`', options, appendNames);
     const { written, versions } = await Append.run(this.#topic, [change], options);
-    return { version: versions.get(change.key.name) as number, ...written };
+    const version = versions.get(change.key.name) as number;
+    // Hot path: a spread after a field copies slowly.
+    const { topic, partition, offset, id, duplicate } = written;
+    return { version, topic, partition, offset, id, duplicate };
   }
 
   async appendMany(

@@ -88,7 +88,8 @@ export class KeyCodec {
   }
 
   nameOf(key: Uint8Array): string {
-    return `${this.#topic}/${Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')}`;
+    const bytes = Buffer.isBuffer(key) ? key : Buffer.from(key.buffer, key.byteOffset, key.length);
+    return `${this.#topic}/${bytes.toString('latin1')}`;
   }
 
   value(given: unknown): PendingBytes {

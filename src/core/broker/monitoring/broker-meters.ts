@@ -24,6 +24,7 @@ export class BrokerMeters {
   readonly #produceErrors: Family<Counter>;
   readonly #fetchedBytes: Counter;
   readonly #keyAppends: Family<Counter>;
+  readonly #byOutcome: { [outcome: string]: Counter } = {};
 
   constructor(metrics: Metrics, clock: Clock, partitions: PartitionMeters) {
     this.#partitions = partitions;
@@ -60,7 +61,9 @@ export class BrokerMeters {
     readonly duplicate: boolean;
   }): void {
     const outcome = conflicts.length > 0 ? 'conflict' : duplicate ? 'duplicate' : 'stored';
-    this.#keyAppends.labels(outcome).add(1);
+    // Hot path: `labels` makes a text of its values.
+    this.#byOutcome[outcome] ??= this.#keyAppends.labels(outcome);
+    this.#byOutcome[outcome].add(1);
   }
 
   /** Counts a produce request, and returns the start time for `produceEnded`. */

@@ -67,18 +67,20 @@ export async function appendToKeys(
   const { records, conditions } = append;
   checkAppend(append);
   const keys = [...records, ...conditions].map(({ key }) => key);
+  const hasOneKey = keys.every((key) => isSame(key, keys[0]!));
   const keyed = new KeyedPartition(deps, append, keys, append.timeoutMs || DEFAULT_TIMEOUT_MS);
   if (keyed.isLookup) checkDeduplicated(keyed, append);
   const id = append.id === '' ? undefined : idBytes(append.id);
   // A repeat may name its keys in another order, and the index has an id under the first key.
-  const idKeys = id === undefined ? [] : distinctKeys(records);
+  const idKeys = id === undefined ? [] : hasOneKey ? [records[0]!] : [...byKey(records).values()];
   const nowMs = deps.clock.wallMs();
   const { hasPrincipalHeader } = keyed.partition.log.config;
   const principal = hasPrincipalHeader ? deps.caller.principal : undefined;
   const written = recordsOf(keyed, records, id, principal, nowMs);
   const size = written.reduce((sum, record) => sum + mostBytesOf(record), 0);
   const bytes = size < CHARGED_FROM_BYTES ? 0 : 2 * size;
-  let mayShare = !guard && !link && size < SHARED_BYTES / 2 && canShare(deps, keyed, append, keys);
+  const isSimple = hasOneKey && guard === undefined;
+  let mayShare = isSimple && !link && size < SHARED_BYTES / 2 && canShare(deps, keyed, append);
   if (bytes > 0 && !deps.memory.tryTake(bytes)) throw new ApiError(Errors.BROKER_OVERLOADED);
   try {
     // For each of `idKeys`, an entry of the id that is forgotten, or that of a write to other keys.
@@ -86,12 +88,12 @@ export async function appendToKeys(
     for (let tables = keyed.currentTables; ; tables = undefined) {
       tables ??= await keyed.tables();
       const ofKey = tables.hashOfKey(keys[0]!);
-      const hashOf = (key: Uint8Array) => (isSame(key, keys[0]!) ? ofKey : tables.hashOfKey(key));
+      const hashOf = (key: Uint8Array) => (isSimple ? ofKey : tables.hashOfKey(key));
       const hashes = conditions.map(({ key }) => hashOf(key));
       for (const { key } of idKeys) hashes.push(tables.hashOfId(hashOf(key), id!));
       if (guard !== undefined) for (const key of guard.keys) hashes.push(hashOf(key));
       SharedBatch.makeWay(keyed.partition, mayShare ? ofKey : undefined);
-      let newest = tables.newestAtHand(hashes);
+      let newest = tables.newestAtHand(hashes, isSimple ? ofKey : undefined);
       if (newest === undefined) {
         const withMemory = await tables.lookUp(hashes);
         SharedBatch.makeWay(keyed.partition, mayShare ? ofKey : undefined);
@@ -174,19 +176,17 @@ function checkAppend({ records, conditions, timeoutMs }: KeyAppend): void {
 }
 
 /**
- * Within a batch only its id tells where an append begins. So its first record must not be removed
- * before the others, as the erasure of one of several keys does, or the compaction of a table.
+ * For an append to one key. Within a batch only its id tells where it begins, so its first record must
+ * not go before the others. The compaction of a table would do that, as would erasing one of two keys.
  */
 const canShare = (
   { replicas }: AppendDeps,
   { isLookup, isTable }: KeyedPartition,
   { id, records }: KeyAppend,
-  keys: readonly Uint8Array[],
 ): boolean =>
   id !== '' &&
   !isLookup &&
   (!isTable || records.length === 1) &&
-  keys.every((key) => isSame(key, keys[0]!)) &&
   metadataLevel(replicas.image) >= SHARED_BATCHES_LEVEL;
 
 const isSame = (a: Uint8Array, b: Uint8Array): boolean => a === b || Buffer.compare(a, b) === 0;
@@ -256,13 +256,6 @@ async function reordered(
   const isRepeat =
     theirs.size === ours.length && [...byKey(ours).keys()].every((key) => theirs.has(key));
   return isRepeat ? { ...resultOf(keyed, stored, true), endOffset } : undefined;
-}
-
-/** One record for each key. */
-function distinctKeys(records: readonly KeyRecord[]): KeyRecord[] {
-  const first = records[0]!.key;
-  if (records.every(({ key }) => isSame(key, first))) return [records[0]!];
-  return [...byKey(records).values()];
 }
 
 async function conflicting(

@@ -85,7 +85,7 @@ export class KeyedPartition {
   /** @param keys all keys that the request names */
   constructor(deps: KeyDeps, claim: KeyedClaim, keys: Iterable<Uint8Array>, timeoutMs: number) {
     const { topic, partition } = claim;
-    const topicId = Buffer.from(claim.topicId, 'base64url');
+    const topicId = bytesOfId(claim.topicId);
     const found = deps.replicas.find({ topic, partition, topicId, leaderEpoch: NO_LEADER_EPOCH });
     if ('refusal' in found) throw new ApiError(found.refusal.error, found.refusal.detail);
     const { keyIndex = 'none' } = found.partition.log.config;
@@ -226,6 +226,14 @@ export class KeyedPartition {
       `the broker cannot confirm that it still leads ${this.name}`,
     );
   }
+}
+
+let lastId = { text: '', bytes: Buffer.alloc(0) };
+
+/** Hot path: most requests name the topic of the one before. */
+function bytesOfId(text: string): Uint8Array {
+  if (text !== lastId.text) lastId = { text, bytes: Buffer.from(text, 'base64url') };
+  return lastId.bytes;
 }
 
 /** UNKNOWN_TOPIC_OR_PARTITION would tell a client that nothing was stored. */

@@ -81,9 +81,8 @@ export class SharedBatch {
     this.#leader = partition.leader;
     this.#endOffset = partition.log.logEndOffset;
     open.set(partition, this);
-    timers.nextTurn(() => {
-      if (open.get(partition) === this) this.#close();
-    });
+    // The first of these calls precedes the log's write, which so takes all batches of the turn.
+    timers.nextTurn(() => SharedBatch.makeWay(partition, undefined));
   }
 
   /** False if a plain producer or another leader may have written since the checks. */

@@ -64,7 +64,10 @@ export async function readRecords(
     // to take.
     if (sizes !== undefined && bytes > 0 && isUnread(at)) {
       const fitting = Math.ceil(((RESPONSE_BYTES - bytes) * count) / bytes);
-      const next = offsets.slice(count, count + fitting).values().filter(isUnread);
+      const next = offsets
+        .slice(count, count + fitting)
+        .values()
+        .filter(isUnread);
       await Promise.all(readsFor(next, sizes).map(read));
     }
     let record = atHand.get(at) ?? cache?.get(at);
@@ -201,7 +204,8 @@ async function readFrom(
   if (!read.ok) throw new ApiError(read.error, read.detail);
   const batches = read.batches.flatMap(splitBatches);
   const span = (batches.at(-1)?.nextOffset ?? 0) - (batches[0]?.baseOffset ?? 0);
-  const sizes = span > 0 ? { offset: read.bytes / span, batch: read.bytes / batches.length } : undefined;
+  const sizes =
+    span > 0 ? { offset: read.bytes / span, batch: read.bytes / batches.length } : undefined;
   for (const batch of batches) {
     const { baseOffset, nextOffset } = batch;
     producerId = batch.producerId;
@@ -222,7 +226,10 @@ async function readFrom(
  * A view would keep the whole batch. A record that the cache keeps does not even come from Node's
  * pool of small buffers, as the cache counts only its own bytes.
  */
-function recordAt({ key, value, headers, offset, timestamp }: RecordCursor, isKept: boolean): KeyRecord {
+function recordAt(
+  { key, value, headers, offset, timestamp }: RecordCursor,
+  isKept: boolean,
+): KeyRecord {
   let size = key!.length + (value?.length ?? 0);
   for (const header of headers) size += header.value?.length ?? 0;
   const memory = isKept ? Buffer.allocUnsafeSlow(size) : Buffer.allocUnsafe(size);

@@ -145,12 +145,17 @@ export class KeyTables {
     for (const watchers of [...this.#watchers.values()]) for (const watcher of watchers) watcher();
   }
 
-  /** The newest pointer of each hash, or -1. Undefined if only the files can tell. */
-  newestAtHand(hashes: readonly Hash[]): Pointer[] | undefined {
+  /**
+   * The newest pointer of each hash, or -1. Undefined if only the files can tell.
+   *
+   * @param ofKey given if all are hashes of this key or of its ids. A file without the key has none of
+   *   them, which spares most of the reads that its filter would cause in vain.
+   */
+  newestAtHand(hashes: readonly Hash[], ofKey?: Hash): Pointer[] | undefined {
     const newest: Pointer[] = [];
     for (const hash of hashes) {
       const pointer = this.#newestInMemory(hash);
-      if (pointer < 0 && this.#mayBeInFiles(hash)) return undefined;
+      if (pointer < 0 && this.#mayBeInFiles(hash, ofKey)) return undefined;
       newest.push(pointer);
     }
     return newest;
@@ -257,8 +262,9 @@ export class KeyTables {
     return pointer;
   }
 
-  #mayBeInFiles(hash: Hash): boolean {
-    for (const file of this.files) if (file.mayHave(hash, NEWEST)) return true;
+  #mayBeInFiles(hash: Hash, also: Hash = hash): boolean {
+    for (const file of this.files)
+      if (file.mayHave(hash, NEWEST) && file.mayHave(also, NEWEST)) return true;
     return false;
   }
 

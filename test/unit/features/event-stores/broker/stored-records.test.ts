@@ -14,7 +14,11 @@ async function read(
   const batchAt = (base: number) => {
     const builder = new BatchBuilder({ compression: 0 });
     if (valueBytes(base) === undefined) return [];
-    const record = { key: Buffer.from('k'), value: new Uint8Array(valueBytes(base)), timestampMs: 1 };
+    const record = {
+      key: Buffer.from('k'),
+      value: new Uint8Array(valueBytes(base)),
+      timestampMs: 1,
+    };
     for (let at = 0; at < size; at++) builder.append(record);
     return [builder.build(base)];
   };
@@ -56,7 +60,10 @@ test.each([false, true])('near records share a read (backwards: %s)', async (isB
   expect((await read(10, 100, isBackwards, withGap)).reads).toBeLessThan(8);
 });
 
-test.each([false, true])('no guess of sizes loses a record (backwards: %s)', async (isBackwards) => {
-  const uneven = (at: number) => (at < 500 || at >= 7_500 ? 0 : 2_000);
-  expect((await read(10, 100, isBackwards, uneven)).reads).toBeLessThan(2 * 80);
-});
+test.each([false, true])(
+  'no guess of sizes loses a record (backwards: %s)',
+  async (isBackwards) => {
+    const uneven = (at: number) => (at < 500 || at >= 7_500 ? 0 : 2_000);
+    expect((await read(10, 100, isBackwards, uneven)).reads).toBeLessThan(2 * 80);
+  },
+);

@@ -5,12 +5,12 @@ import type { FindOptions } from '../api/keys.ts';
 import type { ConsumerRecord } from '../api/records.ts';
 import type { Serialization } from '../api/serialization.ts';
 import type { Deadline } from '../deadline.ts';
-import { argumentError } from '../errors.ts';
+import { argumentError, VarveError } from '../errors.ts';
 import { handedHeaders } from '../handed-bytes.ts';
 import { abortable } from '../is-promise.ts';
 import { wholeNumber } from '../options.ts';
 import type { Key } from './key-codec.ts';
-import type { KeyedTopic } from './keyed-topic.ts';
+import type { KeyedTopic, OpenTopic } from './keyed-topic.ts';
 
 export const findNames = {
   key: true,
@@ -39,21 +39,11 @@ export function findByKey(
   return client.run('read', `a search of ${name}`, options, async (deadline) => {
     const search = searchOf(options);
     const key = codec.key(given);
-    const { kind, partitionCount } = await topic.open(deadline);
-    // In an ordinary topic each producer may have chosen another partition.
-    const partitions =
-      kind === 'lookup'
-        ? Array.from({ length: partitionCount }, (_, at) => at)
-        : [partitionForKey(key.bytes, partitionCount)];
-    const { partition: only } = options;
-    if (only !== undefined)
-      wholeNumber(`the partition of ${name}`, only, { min: 0, max: partitionCount - 1 });
-    const chosen = partitions.filter((partition) => partition === (only ?? partition));
-    let best: Found[] = [];
-    await forEachLimited(chosen, PARTITIONS_AT_A_TIME, async (partition) => {
-      const found = await findIn(topic, key, { ...search, partition }, deadline);
-      best = merged(best, found, search.backwards).slice(0, search.limit);
-    });
+    // Asking for the topic costs more than most searches, so that is done only if a leader contradicts
+    // the guess. A search of one partition may ask none.
+    const guess = search.partition === undefined ? topic.guess() : undefined;
+    const guessed = guess && (await findInAll(topic, key, search, deadline, guess).catch(() => {}));
+    const best = guessed ?? (await findInAll(topic, key, search, deadline));
     const decoded = (part: unknown) => abortable(part, options.signal);
     const records = [];
     for (const record of best) {
@@ -77,6 +67,7 @@ export function findByKey(
 interface Search {
   readonly limit: number;
   readonly backwards: boolean;
+  readonly partition: number | undefined;
   readonly after: number | undefined;
   readonly before: number | undefined;
 }
@@ -92,31 +83,46 @@ function searchOf(options: FindOptions<Serialization, Serialization>): Search {
   return {
     limit: wholeNumber('limit', limit, { min: 1, max: MAX_LIMIT }),
     backwards: order === 'newest',
+    partition,
     after,
     before,
   };
 }
 
-async function findIn(
+async function findInAll(
   topic: KeyedTopic,
   key: Key,
-  search: Search & { readonly partition: number },
+  search: Search,
   deadline: Deadline,
+  guess?: OpenTopic,
 ): Promise<Found[]> {
-  const { partition, limit, backwards } = search;
-  const found: Found[] = [];
-  for (let more = true; more && found.length < limit;) {
-    const last = found.at(-1)?.offset;
-    const rest = last === undefined ? {} : backwards ? { before: last } : { after: last };
-    const page = await topic.read(
-      key,
-      { ...search, ...rest, limit: limit - found.length },
-      deadline,
-    );
-    found.push(...page.records.map((record) => ({ ...record, partition })));
-    ({ more } = page);
-  }
-  return found;
+  const { limit, backwards, partition: only } = search;
+  const { kind, partitionCount } = guess ?? (await topic.open(deadline));
+  // In an ordinary topic each producer may have chosen another partition.
+  const partitions =
+    kind === 'lookup'
+      ? Array.from({ length: partitionCount }, (_, at) => at)
+      : [partitionForKey(key.bytes, partitionCount)];
+  if (only !== undefined)
+    wholeNumber(`the partition of ${topic.name}`, only, { min: 0, max: partitionCount - 1 });
+  const chosen = partitions.filter((partition) => partition === (only ?? partition));
+  let best: Found[] = [];
+  await forEachLimited(chosen, PARTITIONS_AT_A_TIME, async (partition) => {
+    const found: Found[] = [];
+    let { after, before } = search;
+    for (let more = true; more && found.length < limit;) {
+      const query = { partition, backwards, after, before, limit: limit - found.length };
+      const page = await topic.read(key, query, deadline, guess);
+      if (guess?.kind === 'lookup' && page.partitionCount !== partitionCount)
+        throw new VarveError('INCONSISTENT_TOPIC_ID', `${topic.name} may have more partitions`);
+      for (const record of page.records) found.push({ ...record, partition });
+      if (backwards) before = found.at(-1)?.offset;
+      else after = found.at(-1)?.offset;
+      ({ more } = page);
+    }
+    if (found.length > 0) best = merged(best, found, backwards).slice(0, limit);
+  });
+  return best;
 }
 
 /** Merges by time. Each partition keeps its order, although its producers' clocks may disagree. */

@@ -35,11 +35,16 @@ export class KeyRouter {
     this.#maxMessageBytes = maxMessageBytes;
   }
 
-  /** Returns a response without an error, or one with VERSION_CONFLICT. */
+  /**
+   * Returns a response without an error, or one with VERSION_CONFLICT.
+   *
+   * @param isOnce makes every error final
+   */
   async call<Item extends KeyItem, Response extends KeyResult>(
     kind: StreamKind<Item, Response>,
     call: KeyCall<Item>,
     deadline: Deadline,
+    isOnce = false,
   ): Promise<Response> {
     const { item } = call;
     for (let retry: Retry | undefined; ;) {
@@ -52,7 +57,7 @@ export class KeyRouter {
         return outcome as Response;
       }
       retry ??= new Retry(this.#env);
-      if (isFinal(outcome, retry) || this.isMisrouted(item, outcome)) throw outcome;
+      if (isOnce || isFinal(outcome, retry) || this.isMisrouted(item, outcome)) throw outcome;
       deadline.lastError = outcome;
       const { over, timer } = this.backOff(retry.next(), item, stream);
       await deadline.race(over).finally(() => timer.cancel());

@@ -100,9 +100,21 @@ export class KeyedTopic {
     return this.#opened;
   }
 
-  /** One read, within the time of a call. */
-  async read(key: Key, query: Query, deadline: Deadline): Promise<Page> {
-    const { topicId, partitionCount } = this.#opened ?? (await this.open(deadline));
+  /** What `open` would return if the client's metadata is still right. */
+  guess(): OpenTopic | undefined {
+    const known = this.client.deps.metadata.freshTopic(this.name);
+    if (known === undefined || known.keyIndex === 'none') return undefined;
+    const { keyIndex, topicId, partitions } = known;
+    return { kind: keyIndex as KeyIndex, topicId, partitionCount: partitions.length };
+  }
+
+  /**
+   * One read, within the time of a call.
+   *
+   * @param guess with it the read is tried only once
+   */
+  async read(key: Key, query: Query, deadline: Deadline, guess?: OpenTopic): Promise<Page> {
+    const { topicId, partitionCount } = guess ?? this.#opened ?? (await this.open(deadline));
     const { partition = partitionForKey(key.bytes, partitionCount) } = query;
     const { after, before, backwards = false, limit = 0, stale = false } = query;
     const { maxWaitMs = 0, appendId = '', announceAboveBytes, checkAfter } = query;
@@ -123,7 +135,8 @@ export class KeyedTopic {
       checkAfter,
     };
     const call = { item, bytes: this.checkSize(ITEM_BYTES + key.bytes.length), isInDoubt: false };
-    const response = await this.client.router.call(maxWaitMs > 0 ? POLLS : READS, call, deadline);
+    const kind = maxWaitMs > 0 ? POLLS : READS;
+    const response = await this.client.router.call(kind, call, deadline, guess !== undefined);
     return { partition, ...response };
   }
 

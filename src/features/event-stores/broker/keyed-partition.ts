@@ -79,7 +79,7 @@ export class KeyedPartition {
   readonly deadlineMs: number;
   /** The deduplication window; 0 for none. */
   readonly windowMs: number;
-  readonly #partitionCount: number;
+  readonly partitionCount: number;
   readonly #deps: KeyDeps;
 
   /** @param keys all keys that the request names */
@@ -95,7 +95,7 @@ export class KeyedPartition {
     }
     if (found.partition.log.config.isIncompleteCopy && !claim.mayBeIncomplete)
       throw errorOf(INCOMPLETE_COPY);
-    this.#partitionCount = topicByName(deps.replicas.image, topic)!.partitions.length;
+    this.partitionCount = topicByName(deps.replicas.image, topic)!.partitions.length;
     this.partition = found.partition;
     this.isLookup = keyIndex === 'lookup';
     this.isTable = keyIndex === 'table';
@@ -106,11 +106,7 @@ export class KeyedPartition {
   }
 
   requirePlace(key: Uint8Array): void {
-    const misplaced = checkPlace(
-      key,
-      this.partition.topicPartition.partition,
-      this.#partitionCount,
-    );
+    const misplaced = checkPlace(key, this.partition.topicPartition.partition, this.partitionCount);
     if (misplaced !== null) throw errorOf(misplaced);
   }
 
@@ -190,6 +186,7 @@ export class KeyedPartition {
     return new Promise((resolve, reject) => this.whenCommitted(at, resolve, reject));
   }
 
+  /** Like `committed`, without a promise. */
   whenCommitted(at: Offset, resolve: () => void, reject: (error: ApiError) => void): void {
     const settle = (error: ProtocolError | null): void => {
       if (error === null) resolve();

@@ -76,7 +76,7 @@ function announced(result: ReadResult, { announceAboveBytes }: KeyRead): ReadRes
  * removed.
  */
 async function lookUp(keyed: KeyedPartition, deps: ReadDeps, read: KeyRead): Promise<ReadResult> {
-  const { partition } = keyed;
+  const { partition, partitionCount } = keyed;
   const limit = limitOf(read);
   let { after = -1, before = Number.POSITIVE_INFINITY } = read;
   for (;;) {
@@ -89,7 +89,7 @@ async function lookUp(keyed: KeyedPartition, deps: ReadDeps, read: KeyRead): Pro
     const { records, count } = await load(deps, keyed, pointers, limit);
     const more = pointers.length > count;
     // A client goes on from the last record, so a response without records must be the last one.
-    if (records.length > 0 || !more) return { records, more };
+    if (records.length > 0 || !more) return { records, more, partitionCount };
     if (read.backwards) before = offsetOf(pointers[count - 1]!);
     else after = offsetOf(pointers[count - 1]!);
   }

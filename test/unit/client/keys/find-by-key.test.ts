@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { readMessages } from '../../../../src/tools/console/records/messages.ts';
-import { clientWorld } from '../../../support/client-world.ts';
+import { anotherClient, clientWorld } from '../../../support/client-world.ts';
 import { hostOf } from '../../../support/server-cluster.ts';
 import { keysWorld } from './keys-world.ts';
 
@@ -85,4 +85,32 @@ test('a search ends at its time limit although only the first of its partitions 
   // A simulated timer is up to 1.5 ms late.
   expect(elapsedMs() - startMs).toBeGreaterThanOrEqual(299.5);
   expect(elapsedMs() - startMs).toBeLessThanOrEqual(301.5);
+});
+
+test('a search asks for its topic only if that has changed, and then misses nothing', async () => {
+  const world = await open();
+  const { run, wire, index, find } = world;
+  await index();
+  const other = await anotherClient(world);
+  const send = (partition: number) =>
+    run(
+      other
+        .producer({ key: 'string', value: 'json' })
+        .send({ topic: 'clicks', partition, key: 'k', value: 'new' }),
+    );
+  await find({});
+  const calls = [];
+  wire.aroundCall = (method, call) => {
+    calls.push(method);
+    return call();
+  };
+  expect([await find({ limit: 1 }), calls]).toEqual([[119], []]);
+  await run(other.admin().createPartitions([{ name: 'clicks', totalCount: 4 }], { force: true }));
+  await send(3);
+  expect(await find({ limit: 2 })).toEqual(['new', 119]);
+  await run(other.admin().deleteTopic('clicks', { purge: true }));
+  const configs = { 'key.index': 'lookup' };
+  await run(other.admin().createTopic({ name: 'clicks', partitionCount: 4, configs }));
+  const beforeMs = world.elapsedMs();
+  expect([await find({}), world.elapsedMs() - beforeMs < 500]).toEqual([[], true]);
 });

@@ -253,3 +253,20 @@ test('an `apply` that is asynchronous only later does not show a part either', a
   const seen = await watch(30, () => sumOrRefusal(projection));
   expect(seen.toSorted()).toEqual([0, 'INVALID_ARGUMENT']);
 });
+
+test('single events that share a batch never hide a state that cannot be copied', async () => {
+  const { client, store, run, sleep, watch } = await ledgerWorld();
+  await run(Promise.all(['a', 'b', 'c'].map((key) => store.append(key, [1], ANY))));
+  class Count {
+    events = 0;
+  }
+  const projection = client.projection('e', {
+    initial: new Count(),
+    async apply(count) {
+      await sleep(5);
+      count.events++;
+    },
+  });
+  await run(projection.reached({ topic: 'e', partition: 0, offset: 0 }));
+  expect(await watch(20, () => projection.state.events)).toEqual([1, 2, 3]);
+});

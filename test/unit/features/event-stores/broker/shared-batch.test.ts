@@ -6,8 +6,8 @@ import { positionOf } from '../../../../../src/tools/operations/stores/copied-ba
 import { BrokerWorld, item } from '../../../core/broker/broker-world.ts';
 import { keyedBatch } from '../../../core/log/log-world.ts';
 
-async function storeWorld(configs = {}) {
-  const world = await BrokerWorld.open();
+async function storeWorld(configs = {}, settings = {}) {
+  const world = await BrokerWorld.open(settings);
   await world.createTopic('k', 1, { 'key.index': 'events', 'allowed.writes': 'all', ...configs });
   const partition = () => world.broker.services.replicas.partition('k', 0);
   let count = 0;
@@ -142,4 +142,19 @@ test('after a power cut a repeat gets the result of its own part of a batch', as
   await three();
   await world.crashAndStart();
   expect(await three()).toEqual(['again @0', 'again @2', 'again @3']);
+});
+
+test('a repeat is recognized when its key and its id are only in files', async () => {
+  const { world, partition, all, append } = await storeWorld(
+    {},
+    { 'log.key.index.memtable.entries': '4' },
+  );
+  const round = () =>
+    all(
+      ...Array.from({ length: 12 }, (_, at) => append(`k${at}=1`, { id: 'one', conditions: [] })),
+    );
+  const first = await round();
+  await world.pass(2_000);
+  expect(partition().log.keyIndex.current.files).not.toEqual([]);
+  expect(await round()).toEqual(first.map((outcome) => `again ${outcome}`));
 });

@@ -377,7 +377,7 @@ export function readWithdrawnRead(r: ProtobufReader): WithdrawnRead {
 
 export function sizeKeyRecords(l: Layout, m: KeyRecords): number {
   const place = l.reserve();
-  let n = integerSize(m.correlationId) + presentIntegerSize(m.version) + boolSize(m.more) + presentIntegerSize(m.appendVersion) + presentIntegerSize(m.erasedVersion) + presentIntegerSize(m.announcedBytes);
+  let n = integerSize(m.correlationId) + presentIntegerSize(m.version) + boolSize(m.more) + presentIntegerSize(m.appendVersion) + presentIntegerSize(m.erasedVersion) + presentIntegerSize(m.announcedBytes) + presentIntegerSize(m.partitionCount);
   if (m.error) n += sizeError(l, m.error);
   if (m.records) for (const each of m.records) n += sizeKeyRecord(l, each);
   return l.inner(place, n);
@@ -393,6 +393,7 @@ export function writeKeyRecords(w: ProtobufWriter, tag: number, m: KeyRecords): 
   w.presentInteger(48, m.appendVersion);
   w.presentInteger(56, m.erasedVersion);
   w.presentInteger(64, m.announcedBytes);
+  w.presentInteger(72, m.partitionCount);
 }
 
 export function readKeyRecords(r: ProtobufReader): KeyRecords {
@@ -405,6 +406,7 @@ export function readKeyRecords(r: ProtobufReader): KeyRecords {
   let f6: number | undefined;
   let f7: number | undefined;
   let f8: number | undefined;
+  let f9: number | undefined;
   while (r.hasMore) {
     const tag = r.tag();
     if (tag === 8) f1 = r.int32();
@@ -415,6 +417,7 @@ export function readKeyRecords(r: ProtobufReader): KeyRecords {
     else if (tag === 48) f6 = r.int64();
     else if (tag === 56) f7 = r.int64();
     else if (tag === 64) f8 = r.int32();
+    else if (tag === 72) f9 = r.int32();
     else r.skip(tag);
   }
   r.leave(outer);
@@ -427,6 +430,7 @@ export function readKeyRecords(r: ProtobufReader): KeyRecords {
     appendVersion: f6,
     erasedVersion: f7,
     announcedBytes: f8,
+    partitionCount: f9,
   };
 }
 

@@ -114,6 +114,7 @@ export interface KeyRecords {
   readonly appendVersion?: number | undefined;
   readonly erasedVersion?: number | undefined;
   readonly announcedBytes?: number | undefined;
+  readonly partitionCount?: number | undefined;
 }
 
 export interface KeyService {

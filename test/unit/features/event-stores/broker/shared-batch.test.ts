@@ -130,9 +130,10 @@ test('each append waits for the commit of its batch with its own deadline', asyn
     append('a=1', { timeoutMs: 500 }),
     append('b=1'),
     append('c=1', { timeoutMs: 500 }),
+    append('d=1 e=1', { timeoutMs: 500 }),
   );
-  expect(outcomes).toEqual(['REQUEST_TIMED_OUT', '@1', 'REQUEST_TIMED_OUT']);
-  expect(await sizes()).toEqual([3]);
+  expect(outcomes).toEqual(['REQUEST_TIMED_OUT', '@1', 'REQUEST_TIMED_OUT', 'REQUEST_TIMED_OUT']);
+  expect(await sizes()).toEqual([3, 2]);
 });
 
 test('after a power cut a repeat gets the result of its own part of a batch', async () => {

@@ -1,7 +1,9 @@
 /** Less costs the collector too little to be worth tracking. */
 const LEAST_BYTES = 16 * 1024;
 
-const tracked = new WeakMap<ArrayBufferLike, MessageMemory>();
+/** A hidden field of the buffer. A `WeakMap` would keep it alive until a full collection. */
+const MEMORY = Symbol('memory');
+type Tracked = { readonly [MEMORY]?: MessageMemory };
 
 /**
  * The memory of a received message, which can be freed without the collector. V8 counts buffers as
@@ -24,13 +26,15 @@ export class MessageMemory {
   /** Bytes that share their memory with nothing else. They are not zeroed. */
   static allocate(length: number, onFreed?: () => void): Buffer {
     const bytes = Buffer.allocUnsafeSlow(length);
-    if (length >= LEAST_BYTES) tracked.set(bytes.buffer, new MessageMemory(bytes.buffer, onFreed));
+    if (length < LEAST_BYTES) return bytes;
+    const value = new MessageMemory(bytes.buffer, onFreed);
+    Object.defineProperty(bytes.buffer, MEMORY, { value });
     return bytes;
   }
 
   /** Undefined for a view of other memory, such as a message of the in-process transport. */
   static of(view: Uint8Array | null | undefined): MessageMemory | undefined {
-    return view ? tracked.get(view.buffer) : undefined;
+    return (view?.buffer as Tracked | undefined)?.[MEMORY];
   }
 
   hold(): this {

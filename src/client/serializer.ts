@@ -77,7 +77,10 @@ export const isSchema = (serialization: Serialization): serialization is Standar
 
 /** Whether what it decodes is sure to have no view of the bytes. A serializer's result may. */
 export const keepsNoBytes = (serialization: Serialization): boolean =>
-  serialization === 'string' || isPlainJson(serialization) || isSchema(serialization);
+  serialization === 'string' ||
+  serialization === 'json' ||
+  Object(serialization).deserialize === decodeJson ||
+  isSchema(serialization);
 
 /** Whether a schema has left out a field of stored JSON when it made `decoded` of it. */
 export const hasDropped = (

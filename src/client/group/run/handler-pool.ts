@@ -86,8 +86,9 @@ export class HandlerPool {
     if (call.isOver) return;
     call.isOver = true;
     this.running.remove(call.slot);
-    if (outcome === 'finished') call.item.memory?.release();
     this.#deps.onEnded(call, outcome);
+    // Last, as the queue gives back the size of the buffer, and a freed one has none.
+    if (outcome === 'finished') call.item.memory?.release();
   }
 
   /** Without `onError` it decides at once, so that no other handler begins after the error. */

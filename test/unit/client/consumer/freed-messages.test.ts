@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { MessageMemory } from '../../../../src/base/rpc/message-memory.ts';
+import { json } from '../../../../src/client/serializer.ts';
 import { startBroker } from '../../../../src/testing/main.ts';
 import { TemporaryFolder } from '../../../support/processes.ts';
 import { groupWorld, numbers, ways } from '../group/group-world.ts';
@@ -154,6 +155,11 @@ describe.each([
     expect(inOrder(seen).map(shown)).toEqual(all());
   });
 
+  test('a deserializer may keep its bytes although it writes with that of `json`', async () => {
+    const value = { ...json(), deserialize: (bytes) => bytes };
+    expect((await kept(asMember(ways[0][1]), { value })).map(shown)).toEqual(all());
+  });
+
   test('a lent value outlives a seek and a close in the body of its loop', async () => {
     const consumer = client.consumer({ topics: ['t'], from: 'earliest', lendValues: true });
     for await (const { topic, partition, key, value } of consumer) {
@@ -162,6 +168,24 @@ describe.each([
       expect(`${value}`).toBe(textOf(Number(`${key}`.slice(1))));
     }
   });
+});
+
+test('`run` still lends views after it has freed many responses', async () => {
+  await using broker = await startBroker({ settings: { 'offsets.topic.num.partitions': 1 } });
+  const client = await broker.connect();
+  await client.admin().createTopic({ name: 't', partitionCount: 1 });
+  const producer = client.producer({ compression: 'none' });
+  for (const _ of numbers(0, 20))
+    await producer.sendBatch(numbers(0, 16).map((n) => ({ topic: 't', value: noise(n) })));
+  const options = { group: 'g', topics: ['t'], prefetchBytes: 200_000, lendValues: true };
+  await using member = client.consumer(options);
+  const views = [];
+  await member.run(async ({ offset, value }) => {
+    await nextTurn();
+    if (MessageMemory.of(value)) views.push(offset);
+    if (offset === 319) member.stop();
+  });
+  expect(views.at(-1)).toBeGreaterThan(280);
 });
 
 test('messages of the in-process transport are never freed, as they may be the broker’s', async () => {

@@ -83,6 +83,9 @@ async function atFullSpeed(events: Events, job: LoadJob): Promise<SteadyRun> {
   await sendFor(job.warmupSeconds);
   const run = await sendFor(job.seconds / 2);
   await events.settled();
+  // The steady rate would be 0, and time nothing.
+  if (run.records === 0)
+    throw new Error('the system stalled: it handled no event in the timed part');
   return run;
 }
 

@@ -104,7 +104,7 @@ export const files = {
     enums: ['AcknowledgeType'],
     names: { Job: 'DeliveredJob', Partition: 'PartitionClaims' },
     fields: {
-      WorkRequest: { acknowledgements: entries },
+      WorkRequest: { acknowledgements: entries, accepted: entries },
       Claims: {
         partitions: {
           max: MAX_CLAIMS,
@@ -114,6 +114,7 @@ export const files = {
       },
       Partition: { topic: recurs, lockIds: { max: MAX_CLAIMS } },
       Job: { topic: recurs, record: { emptyIfAbsent: true } },
+      JobRun: { topic: recurs },
     },
     omittable: { WorkRequest: { from: 'workerId' }, Acknowledgement: ['stack'] },
   },

@@ -1,7 +1,8 @@
 import { ApiError, Errors } from '../../base/model/errors.ts';
+import type { Outcome } from '../../base/rpc/api/queue-service.ts';
 import type { Queue } from '../../base/rpc/generated/varve/v1/admin.ts';
 import type { DeliveredJob } from '../../base/rpc/generated/varve/v1/queue.codec.ts';
-import { Delivery, type Outcome } from '../../client/queue/delivery.ts';
+import { Delivery } from '../../client/queue/delivery.ts';
 import { LeaderStreams } from '../../client/queue/leader-streams.ts';
 import { type Call, TIMEOUT_MS } from './call.ts';
 import { invalid } from './statuses.ts';

@@ -1,7 +1,7 @@
 import { withTimeout } from '../../base/env/abortable.ts';
 import { unskippedMs } from '../../base/env/test-time.ts';
 import { boundedStack } from '../../base/model/stack-trace.ts';
-import { MAX_DELAY_MS } from '../../base/rpc/api/queue-service.ts';
+import { ACCEPTED, MAX_DELAY_MS, type Outcome } from '../../base/rpc/api/queue-service.ts';
 import { recordMethods } from '../../base/rpc/api/record-service.ts';
 import type {
   FailedJob,
@@ -12,7 +12,7 @@ import { AcknowledgeType } from '../../base/rpc/generated/varve/v1/queue.codec.t
 import type { Logger } from '../../base/telemetry/logger.ts';
 import type { ConsumerRecord } from '../../client/api/records.ts';
 import { VarveError } from '../../client/errors.ts';
-import { ACCEPTED, type Delivery, errorText, type Outcome } from '../../client/queue/delivery.ts';
+import { type Delivery, errorText } from '../../client/queue/delivery.ts';
 import { Worker } from '../../client/queue/worker.ts';
 import { isRequestTo, readRequest } from '../../client/request/request-headers.ts';
 import { type Call, demandOn } from './call.ts';

@@ -77,8 +77,10 @@ export class WorkStream implements TypedStreamEvents<WorkRequest> {
   }
 
   #send(news: WorkResponse): boolean {
-    if (news.jobs.length > 0) {
-      this.#throttle.charge(payloadBytes(news.jobs.map(({ record }) => record)));
+    const { jobs, runs } = news;
+    if (jobs.length + runs.length > 0) {
+      const runBytes = runs.reduce((sum, { records }) => sum + records.length, 0);
+      this.#throttle.charge(runBytes + payloadBytes(jobs.map(({ record }) => record)));
       this.#limit();
     }
     return this.#stream.send(news);

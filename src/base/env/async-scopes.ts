@@ -1,4 +1,4 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 
 /**
  * Code of the application that the client runs and waits for: a handler, a hook, or the body of a
@@ -20,7 +20,17 @@ export const currentScopes = (): readonly AsyncScope[] => storage.getStore() ?? 
 
 /** Runs `work`, and all that it starts, within `scope`. */
 export const runInScope = <T>(scope: AsyncScope, work: () => T): T =>
-  storage.run(withScope(scope), work);
+  storage.run(withScope(scope, storage.getStore()), work);
+
+/** Like `runInScope`, for many calls from the current context. Each costs less than half. */
+export function scopeRunner(): typeof runInScope {
+  const [context, outer] = [new AsyncResource('varve'), storage.getStore()];
+  const enter = <T>(scope: AsyncScope, work: () => T): T => {
+    storage.enterWith(withScope(scope, outer));
+    return work();
+  };
+  return (scope, work) => context.runInAsyncScope(enter, undefined, scope, work) as never;
+}
 
 /** Runs `work` as one call whose return is committed even after `close`. */
 export async function runCommitting<T>(work: () => T | Promise<T>): Promise<T> {
@@ -36,10 +46,9 @@ export async function runCommitting<T>(work: () => T | Promise<T>): Promise<T> {
 }
 
 /** The rest of the current async function runs within `scope`. */
-export const enterScope = (scope: AsyncScope): void => storage.enterWith(withScope(scope));
+export const enterScope = (scope: AsyncScope): void => storage.enterWith(withScope(scope, storage.getStore()));
 
-function withScope(scope: AsyncScope): readonly AsyncScope[] {
-  const outer = storage.getStore();
+function withScope(scope: AsyncScope, outer: readonly AsyncScope[] | undefined): AsyncScope[] {
   // A function may run one loop after the other for ever.
   return outer === undefined ? [scope] : [...outer.filter(({ isOver }) => !isOver), scope];
 }

@@ -1,4 +1,4 @@
-import { enterScope, runInScope } from '../../base/env/async-scopes.ts';
+import { enterScope, scopeRunner } from '../../base/env/async-scopes.ts';
 import { stackTraceOf } from '../../base/model/stack-trace.ts';
 import { AcknowledgeType } from '../../base/rpc/generated/varve/v1/queue.codec.ts';
 import { ERASE_HEADER } from '../../core/records/erase-marker.ts';
@@ -91,8 +91,10 @@ export class Queue<
     });
     const plain = given as Handler<Job<unknown, unknown>>;
     const handler = (this.#deps.env.tracing?.handler(plain, this.#name) ?? plain) as typeof plain;
-    for (let delivery = await worker.next(); delivery; delivery = await worker.next())
-      void this.#work(worker, delivery, handler, onError);
+    const inScope = scopeRunner();
+    const handle = (job: Job<unknown, unknown>, delivery: Delivery): unknown =>
+      inScope(delivery, () => handler(job, new JobContext(delivery)));
+    await worker.forEach((delivery) => void this.#work(worker, delivery, handle, onError));
     await left(worker);
   }
 
@@ -170,7 +172,7 @@ export class Queue<
   async #work(
     worker: Worker,
     delivery: Delivery,
-    handler: Handler<Job<unknown, unknown>>,
+    handle: (job: Job<unknown, unknown>, delivery: Delivery) => unknown,
     onError: WorkOptions['onError'],
   ): Promise<void> {
     const reply = this.#responder.open(delivery);
@@ -179,10 +181,7 @@ export class Queue<
       const job = isPromise(read) ? await read : read;
       if (job === undefined) return;
       delivery.given = job;
-      const context = new JobContext(delivery);
-      const result = await runInScope(delivery, () =>
-        handler(job as Job<unknown, unknown>, context),
-      );
+      const result = await handle(job, delivery);
       const failure = reply && (await reply.settle(AcknowledgeType.accept, result));
       this.#warnOfRejectedMarker(delivery);
       worker.finish(delivery, AcknowledgeType.accept);
@@ -243,34 +242,53 @@ export class Queue<
 
   /** Undefined if the job must not begin. A promise if a decoder is asynchronous. */
   #jobOf(worker: Worker, delivery: Delivery, reply: Reply | undefined): Read | Promise<Read> {
-    const { key: keyBytes, value: valueBytes } = delivery.job.record;
-    const reject = async (failure: unknown): Promise<undefined> => {
-      const mayRetry = failure instanceof TransientFailure;
-      const type = mayRetry ? AcknowledgeType.retry : AcknowledgeType.reject;
-      const cause = causeOf(failure);
-      const { message } = serializationError(cause, 'the record cannot be read');
-      // The message already quotes the decoder's error, so only its stack trace is added.
-      const reason = Object.assign(new Error(message), { name: '', stack: stackTraceOf(cause) });
-      this.#warn(mayRetry ? 'a job has failed' : 'a job becomes a dead letter', reason, delivery);
-      if (reply) await reply.settle(type, reason);
-      worker.finish(delivery, type, reason);
-    };
-    const begin = ([key, value]: unknown[]): Read => {
-      if (delivery.isHeld && !this.#isStopped) return new Job(delivery, key, value, reply);
-      worker.finish(delivery, AcknowledgeType.release);
-      return undefined;
-    };
-    const parts: unknown[] = [];
+    const { record } = delivery.job;
+    let key: unknown = null;
+    let value: unknown = null;
     try {
-      parts.push(keyBytes === undefined ? null : this.#decodeKey(keyBytes));
-      parts.push(valueBytes === undefined ? null : this.#decodeValue(valueBytes));
+      if (record.key !== undefined) key = this.#decodeKey(record.key);
+      if (record.value !== undefined) value = this.#decodeValue(record.value);
     } catch (cause) {
       // The key's check may still be running, and is never awaited now.
-      void Promise.allSettled(parts);
-      return reject(cause);
+      void Promise.allSettled([key]);
+      return this.#refuse(worker, delivery, reply, cause);
     }
-    if (!parts.some(isPromise)) return begin(parts);
-    return this.#decoded(parts, delivery).then(begin, reject);
+    if (!isPromise(key) && !isPromise(value))
+      return this.#begin(worker, delivery, reply, key, value);
+    return this.#decoded([key, value], delivery).then(
+      (parts) => this.#begin(worker, delivery, reply, parts[0], parts[1]),
+      (cause) => this.#refuse(worker, delivery, reply, cause),
+    );
+  }
+
+  #begin(
+    worker: Worker,
+    delivery: Delivery,
+    reply: Reply | undefined,
+    key: unknown,
+    value: unknown,
+  ): Read {
+    if (delivery.isHeld && !this.#isStopped) return new Job(delivery, key, value, reply);
+    worker.finish(delivery, AcknowledgeType.release);
+    return undefined;
+  }
+
+  /** Ends a job whose record cannot be decoded. */
+  async #refuse(
+    worker: Worker,
+    delivery: Delivery,
+    reply: Reply | undefined,
+    failure: unknown,
+  ): Promise<undefined> {
+    const mayRetry = failure instanceof TransientFailure;
+    const type = mayRetry ? AcknowledgeType.retry : AcknowledgeType.reject;
+    const cause = causeOf(failure);
+    const { message } = serializationError(cause, 'the record cannot be read');
+    // The message already quotes the decoder's error, so only its stack trace is added.
+    const reason = Object.assign(new Error(message), { name: '', stack: stackTraceOf(cause) });
+    this.#warn(mayRetry ? 'a job has failed' : 'a job becomes a dead letter', reason, delivery);
+    if (reply) await reply.settle(type, reason);
+    worker.finish(delivery, type, reason);
   }
 
   /** A decoder may hang, so this resolves without the parts once the job can no longer begin. */

@@ -1,5 +1,5 @@
 import type { Random } from '../../base/env/ports.ts';
-import { MAX_CAPACITY, WORK_VERSION, workMethod } from '../../base/rpc/api/queue-service.ts';
+import { ACCEPTED, MAX_CAPACITY, type Outcome, WORK_VERSION, workMethod } from '../../base/rpc/api/queue-service.ts';
 import type { Queue } from '../../base/rpc/generated/varve/v1/admin.ts';
 import {
   type Acknowledgement,
@@ -11,13 +11,16 @@ import {
 import { BrokerStream, type StreamLink } from '../cluster/broker-stream.ts';
 import type { VarveError } from '../errors.ts';
 import type { Claims } from './claims.ts';
-import { Delivery, type Holder, type Outcome } from './delivery.ts';
+import { Delivery, type Holder } from './delivery.ts';
+import { jobsOf } from './job-runs.ts';
 import type { Source } from './share-capacity.ts';
 
 /** The most acknowledgements in a request. They fit even with the longest error messages. */
 const ACKNOWLEDGEMENTS_PER_REQUEST = 500;
 /** The same with stack traces. */
 const FAILURES_PER_REQUEST = 100;
+/** The same in their short form. */
+const ACCEPTED_PER_REQUEST = 2_000;
 const HEARTBEATS_PER_LOCK = 10;
 /** A broker that sends no job for so long, although it has a backlog, holds up the others no more. */
 const SLOW_MS = 500;
@@ -26,13 +29,7 @@ const SLOW_MS = 500;
  * rate. Chance picks the moment, as a fixed one could always fall between two tokens.
  */
 const RETRY_SLOW_BROKER_MS = 3_000;
-const RELEASE: Outcome = {
-  type: AcknowledgeType.release,
-  error: '',
-  delayMs: undefined,
-  crashed: false,
-  skipped: false,
-};
+const RELEASE: Outcome = { ...ACCEPTED, type: AcknowledgeType.release };
 
 export interface StreamOwner {
   readonly workerId: string;
@@ -58,6 +55,8 @@ export class WorkStream extends BrokerStream<WorkRequest, WorkResponse> implemen
   readonly #owner: StreamOwner;
   readonly #deliveries = new Map<number, Delivery>();
   readonly #unsent: Acknowledgement[] = [];
+  /** The unsent ones in their short form. Undefined until a run shows that the broker reads it. */
+  #accepted: number[] | undefined;
   #capacity = -1;
   #batchSize = 0;
   #holdsSuspect = false;
@@ -108,7 +107,7 @@ export class WorkStream extends BrokerStream<WorkRequest, WorkResponse> implemen
     const hasNewClaims = this.#claimsVersion !== this.#owner.claims.version;
     this.#batchSize = batchSize;
     this.#holdsSuspect = holdsSuspect;
-    if (isNew || hasNewClaims || this.#unsent.length > 0) this.#send(capacity);
+    if (isNew || hasNewClaims || this.#hasUnsent) this.#send(capacity);
   }
 
   /** Call it after `flush`. Only a request without acknowledgements is sure to be answered. */
@@ -149,8 +148,11 @@ export class WorkStream extends BrokerStream<WorkRequest, WorkResponse> implemen
     if (delivery.isHeld) this.acknowledge(delivery.id, RELEASE);
   }
 
-  onMessage({ jobs, confirmed, lost, reclaims, lockMs, backlog }: WorkResponse): void {
+  onMessage(response: WorkResponse): void {
+    const { runs, confirmed, lost, reclaims, lockMs, backlog } = response;
+    const jobs = jobsOf(response);
     const owner = this.#owner;
+    if (runs.length > 0) this.#accepted ??= [];
     this.#awaitsHeartbeat = false;
     this.silence.reset();
     if (lockMs > 0) this.#toldLockMs = lockMs;
@@ -173,6 +175,10 @@ export class WorkStream extends BrokerStream<WorkRequest, WorkResponse> implemen
     const orphans = this.#remove(lost);
     if (orphans.length > 0)
       owner.onOrphans(orphans, 'its partition has a new leader, or was reset');
+  }
+
+  get #hasUnsent(): boolean {
+    return this.#unsent.length + (this.#accepted?.length ?? 0) > 0;
   }
 
   get #awaitsBacklog(): boolean {
@@ -213,8 +219,10 @@ export class WorkStream extends BrokerStream<WorkRequest, WorkResponse> implemen
     this.#owner.onChange();
   }
 
-  #queue(deliveryId: number, { type, error, delayMs, crashed, skipped, stack }: Outcome): void {
-    this.#unsent.push({ deliveryId, type, error, delayMs, crashed, skipped, stack });
+  #queue(deliveryId: number, outcome: Outcome): void {
+    const { type, error, delayMs, crashed, skipped, stack } = outcome;
+    if (outcome === ACCEPTED && this.#accepted !== undefined) this.#accepted.push(deliveryId);
+    else this.#unsent.push({ deliveryId, type, error, delayMs, crashed, skipped, stack });
     this.#owner.onChange();
   }
 
@@ -232,17 +240,19 @@ export class WorkStream extends BrokerStream<WorkRequest, WorkResponse> implemen
         queue: isFirst ? this.#owner.queue().name : '',
         workerId: isFirst ? workerId : '',
         version: isFirst ? WORK_VERSION : 0,
+        takesRuns: isFirst,
         capacity: this.#capacity,
         batchSize: this.#batchSize,
         acknowledgements: this.#unsent.splice(
           0,
           hasStacks ? FAILURES_PER_REQUEST : ACKNOWLEDGEMENTS_PER_REQUEST,
         ),
+        accepted: this.#accepted?.splice(0, ACCEPTED_PER_REQUEST),
         holdsSuspect: this.#holdsSuspect,
         lockMs: this.#toldLockMs,
         claims: hasNewClaims ? { partitions: claims.list() } : undefined,
       });
-    } while (this.#unsent.length > 0);
+    } while (this.#hasUnsent);
   }
 
   #remove(ids: readonly number[]): Delivery[] {

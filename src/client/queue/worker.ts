@@ -100,11 +100,20 @@ export class Worker {
    */
   async next(): Promise<Delivery | undefined> {
     while (this.#state === 'working') {
-      const wait = this.#mayBegin ? this.#deps.yielder.pause() : this.changed();
+      const wait = this.#wait();
       const delivery = wait === undefined ? this.begin() : await wait;
       if (delivery !== undefined) return delivery;
     }
     return undefined;
+  }
+
+  /** Like a loop over `next`, without a promise for each job. */
+  async forEach(work: (delivery: Delivery) => void): Promise<void> {
+    while (this.#state === 'working') {
+      const wait = this.#wait();
+      const delivery = wait === undefined ? this.begin() : await wait;
+      if (delivery !== undefined) work(delivery);
+    }
   }
 
   /** Like `next`, but undefined if no job may begin now. */
@@ -121,6 +130,10 @@ export class Worker {
       return delivery;
     }
     return undefined;
+  }
+
+  #wait(): Promise<void> | undefined {
+    return this.#mayBegin ? this.#deps.yielder.pause() : this.changed();
   }
 
   get #mayBegin(): boolean {

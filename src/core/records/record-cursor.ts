@@ -18,8 +18,20 @@ export type RecordCursorOptions =
       readonly givesBuffers?: boolean;
       readonly copies?: CursorCopies | undefined;
     }
-  /** The result of `recordsOf` for this batch, or `count` records in a row from it. */
-  | { readonly records: Uint8Array; readonly count?: number };
+  | GivenRecords;
+
+/** The result of `recordsOf` for a batch, or `count` records in a row from it. */
+interface GivenRecords {
+  readonly records: Uint8Array;
+  readonly count?: number;
+  readonly givesBuffers?: boolean;
+}
+
+/** What records need of their batch. */
+type RecordBase = Pick<
+  BatchView,
+  'baseOffset' | 'lastOffset' | 'baseTimestamp' | 'maxTimestamp' | 'timestampType' | 'recordCount'
+>;
 
 /**
  * Reads the records of one batch. `advance` moves to the next record and checks it; the getters
@@ -59,6 +71,8 @@ export class RecordCursor {
   #headersStart = 0;
 
   /** Decompresses the records. Throws `CorruptError`. */
+  constructor(batch: BatchView, options: RecordCursorOptions);
+  constructor(batch: RecordBase, options: GivenRecords);
   constructor(batch: BatchView, options: RecordCursorOptions) {
     const reader = readerOf(batch, options);
     // Decompressed records have left the batch already.
@@ -182,6 +196,11 @@ export class RecordCursor {
   /** Where the next record begins in those bytes. */
   get position(): number {
     return this.#reader.position;
+  }
+
+  /** A view of the records between two positions. */
+  between(start: number, end: number): Uint8Array {
+    return this.#reader.bytes.subarray(start, end);
   }
 
   /** No record follows the current one. */

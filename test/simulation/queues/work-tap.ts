@@ -1,4 +1,4 @@
-import { workMethod } from '../../../src/base/rpc/api/queue-service.ts';
+import { ACCEPTED, workMethod } from '../../../src/base/rpc/api/queue-service.ts';
 import {
   AcknowledgeType,
   type WorkResponse,
@@ -8,6 +8,7 @@ import type {
   ServerHandlers,
   StreamEvents,
 } from '../../../src/base/rpc/transport.ts';
+import { jobsOf } from '../../../src/client/queue/job-runs.ts';
 import { JobRecords } from '../../../src/features/queues/broker/job-records.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import type { BrokerWatch } from './broker-watch.ts';
@@ -77,10 +78,11 @@ class StreamTap {
     });
     return {
       onMessage: (bytes) => {
-        const { workerId, acknowledgements } = workMethod.request.decode(bytes);
+        const { workerId, acknowledgements, accepted = [] } = workMethod.request.decode(bytes);
         const received = this.#watch.now();
         this.#worker ||= workerId ?? '';
-        for (const outcome of acknowledgements) {
+        const accepts = accepted.map((deliveryId) => ({ ...ACCEPTED, deliveryId }));
+        for (const outcome of [...acknowledgements, ...accepts]) {
           const delivery = this.#open.get(outcome.deliveryId);
           if (delivery === undefined || delivery.outcome !== undefined) continue;
           delivery.outcome = { ...outcome, received };
@@ -102,7 +104,8 @@ class StreamTap {
     };
   }
 
-  #sent({ jobs, confirmed, lost, reclaims }: WorkResponse): void {
+  #sent(response: WorkResponse): void {
+    const { runs, confirmed, lost, reclaims } = response;
     const { history } = this.#watch;
     const now = this.#watch.now();
     const stream = { host: hostOf(this.#id), worker: this.#worker, sent: now };
@@ -113,7 +116,7 @@ class StreamTap {
       this.#watch.note(delivery, `${what} ${this.#worker}`);
     };
     for (const id of lost) this.#open.delete(id);
-    for (const { deliveryId, record, ...job } of jobs) {
+    for (const { deliveryId, record, ...job } of jobsOf(response)) {
       const delivery = {
         ...job,
         ...stream,
@@ -140,6 +143,7 @@ class StreamTap {
       delivery.confirmed = now;
       this.#watch.note(delivery, 'is confirmed');
     }
+    history.count('runs of jobs', runs.length);
     history.count('deliveries that ended with their leadership', lost.length);
     for (const id of [...confirmed, ...lost]) this.#open.delete(id);
   }

@@ -6,6 +6,18 @@ import { requestHeapBytes } from '../protobuf/protobuf.ts';
 /** The newest `version` of a worker. */
 export const WORK_VERSION = 2;
 
+/** What has become of a job. */
+export type Outcome = Omit<queue.Acknowledgement, 'deliveryId'>;
+
+/** The outcome of the jobs in `accepted` of a request. */
+export const ACCEPTED: Outcome = {
+  type: queue.AcknowledgeType.accept,
+  error: '',
+  delayMs: undefined,
+  crashed: false,
+  skipped: false,
+};
+
 /** The most jobs that one stream holds. */
 export const MAX_CAPACITY = 10_000;
 /** A new leader keeps running jobs so long. A worker needs up to 3 s to find it, if the old one hangs. */

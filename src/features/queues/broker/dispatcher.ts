@@ -362,13 +362,14 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     const isLimited = this.#limiter !== undefined || this.#limitsKeys;
     const drained = new Set<QueuePartition>();
     const served = new Set<Worker>();
-    const giveOne = (worker: Worker): boolean => {
+    const give = (worker: Worker, most: number): number => {
       for (const ring of rings) {
-        if (ring.giveOne(worker, drained)) return true;
+        const given = ring.give(worker, Math.min(most, worker.freeCapacity), drained);
+        if (given > 0) return given;
         // A lower priority must not slip in while a higher one is being read.
         if (ring === rings.at(-1) || ring.hasBacklogFor(worker, nowMs)) break;
       }
-      return false;
+      return 0;
     };
     let round = [...this.#workers].filter(({ freeCapacity }) => freeCapacity > 0);
     while (round.length > 0 && count < limit) {
@@ -378,7 +379,8 @@ export class Dispatcher implements LeadEvents, WorkerHost {
         // A job that waits behind the others of its batch would waste its share of a limit.
         const batchSize = isLimited ? 1 : worker.batchSize;
         const [before, end] = [count, Math.min(limit, count + batchSize)];
-        while (count < end && worker.freeCapacity > 0 && giveOne(worker)) count++;
+        for (let given = 1; given > 0 && count < end && worker.freeCapacity > 0; count += given)
+          given = give(worker, end - count);
         if (count === before) continue;
         served.add(worker);
         if (worker.freeCapacity > 0) next.push(worker);

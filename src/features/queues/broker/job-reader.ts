@@ -7,7 +7,7 @@ import { BlockedScan } from './blocked-scan.ts';
 import { type ErasureCheck, type ErasureGate, UNCHECKED } from './erasure-gate.ts';
 import { AT_A_TIME, EvictedJobs, KINDS, type Kind, kindOf } from './evicted-jobs.ts';
 import type { GrowthGate } from './growth-gate.ts';
-import { bytesOf, type JobRecords, type Offer } from './job-records.ts';
+import { bytesOf, type JobRecords, type Offer, type Run } from './job-records.ts';
 import { JobSelector } from './job-selector.ts';
 import { KeyGate } from './key-gate.ts';
 import { NewJobs } from './new-jobs.ts';
@@ -192,16 +192,23 @@ export class JobReader {
     );
   }
 
+  /** See `NewJobs.takeRun`. A run overtakes no job that is at hand. */
+  takeRun(most: number, maxBytes: number): Run | undefined {
+    const { suspects, retries, unblocked } = this.#atHand;
+    const others = suspects.length + retries.length + unblocked.length + this.#successors.size;
+    return others > 0 ? undefined : this.#new.takeRun(most, maxBytes);
+  }
+
   /** Goes on to the next new record that can begin. That needs no capacity under a limit. */
   passOver(): void {
     // Under `perKey` that makes jobs, which `readAhead` does within the size of a save.
-    if (!this.keys.applies) this.#new.next(false);
+    if (!this.keys.applies) this.#new.reach();
   }
 
   /** Begins to read records that `take` lacks, if there are any. Call it once in a turn. */
   readAhead(nowMs: number): void {
     // Also while all workers are busy, as the next record may be the first of its key.
-    if (this.keys.applies) this.#new.next(false);
+    if (this.keys.applies) this.#new.reach();
     this.#new.endTurn();
     if (this.#isReading || !this.#partition.knowsSafeRecords) return;
     const jobs = this.#jobs;
@@ -287,7 +294,7 @@ export class JobReader {
 
   #takeNew(): Offer | undefined {
     if (this.#successors.size > 0) this.#nextSuccessor();
-    return this.#takeFrom(this.#atHand.unblocked) ?? this.#new.next(true);
+    return this.#takeFrom(this.#atHand.unblocked) ?? this.#new.take();
   }
 
   #takeFrom(offers: CheckedOffer[]): Offer | undefined {

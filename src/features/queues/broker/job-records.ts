@@ -4,6 +4,7 @@ import { MAX_HEADERS } from '../../../base/rpc/api/message-limits.ts';
 import type { PlainRecord } from '../../../base/rpc/generated/varve/v1/log.codec.ts';
 import type { ReadGates } from '../../../core/log/read/read-gates.ts';
 import { redriveTopicOf } from '../../../core/metadata/queues.ts';
+import type { BatchView } from '../../../core/records/batch-view.ts';
 import { isEraseMarker } from '../../../core/records/erase-marker.ts';
 import type { RecordCursor } from '../../../core/records/record-cursor.ts';
 import type { Partition, ReadOptions } from '../../../core/replication/partition.ts';
@@ -28,6 +29,13 @@ export interface Offer extends SentRecord {
   readonly origin: Origin | undefined;
   /** Whether it is an erase marker in its store. */
   readonly isMarker: boolean;
+}
+
+/** New jobs without a key hash whose records follow each other in a batch, and are not decoded. */
+export interface Run {
+  readonly jobs: readonly Job[];
+  readonly batch: BatchView;
+  readonly records: Uint8Array;
 }
 
 export interface FoundJobs {

@@ -1,9 +1,10 @@
 import { ApiError } from '../../../base/model/errors.ts';
+import { MAX_HEADERS } from '../../../base/rpc/api/message-limits.ts';
 import type { Counter } from '../../../base/telemetry/metrics.ts';
 import type { RecordCursor } from '../../../core/records/record-cursor.ts';
 import type { Job } from '../rules/job-chunks.ts';
 import { UNCHECKED } from './erasure-gate.ts';
-import type { Offer } from './job-records.ts';
+import type { Offer, Run } from './job-records.ts';
 import { hashOf, type ReaderParts } from './reader-parts.ts';
 import type { RecordWalk } from './record-walk.ts';
 import type { SavedJobs } from './saved-jobs.ts';
@@ -51,9 +52,43 @@ export class NewJobs {
     this.#passed = 0;
   }
 
-  /** Goes on to the next record that can begin, and with `mayTake` begins it. Hot path. */
-  next(mayTake: boolean): Offer | undefined {
-    const { jobs, records, gate, growths, memory, events } = this.#parts;
+  /** Begins the next record that can begin. */
+  take(): Offer | undefined {
+    const { jobs, records, gate, events } = this.#parts;
+    for (let next = this.reach(); next !== undefined; next = this.reach()) {
+      const cursor = this.#walk!.cursor!;
+      const offer = records.offerOf(jobs.begin(cursor.offset, next.keyHash), cursor);
+      if (gate.admit(offer, this.#check)) return offer;
+      this.#passed++;
+      events.changed();
+    }
+    return undefined;
+  }
+
+  /**
+   * Begins the next records, as far as they make a run, and up to the one that reaches `maxBytes`.
+   * It does not ask the `ErasureGate`.
+   */
+  takeRun(most: number, maxBytes: number): Run | undefined {
+    if (this.reach() !== NO_KEY) return undefined;
+    const walk = this.#walk!;
+    const { batch, recordStart: start } = walk;
+    const cursor = walk.cursor!;
+    const jobs: Job[] = [];
+    let end = start;
+    while (walk.cursor === cursor && walk.recordStart === end) {
+      if (cursor.headerCount > MAX_HEADERS) break;
+      const job = this.#parts.jobs.begin(cursor.offset);
+      job.timestampMs = cursor.timestamp;
+      end = cursor.position;
+      if (jobs.push(job) >= most || end - start >= maxBytes || this.reach() !== NO_KEY) break;
+    }
+    return end > start ? { jobs, batch: batch!, records: cursor.between(start, end) } : undefined;
+  }
+
+  /** Goes on to the next record that can begin, and tells which key it would hold. Hot path. */
+  reach(): Pick<Job, 'keyHash'> | undefined {
+    const { jobs, gate, growths, memory, events } = this.#parts;
     if (gate.hasExpired(this.#check)) this.forget();
     const walk = this.#walk;
     if (walk === undefined) return undefined;
@@ -64,10 +99,8 @@ export class NewJobs {
         if (cursor === undefined) return this.#endWalk(walk.nextOffset);
         if (cursor.offset >= growths.limit) return this.#endWalk(growths.limit);
         const next = this.#passOrKeep(cursor);
-        if (next === undefined) continue;
-        if (!mayTake || next === 'scanning') break;
-        const offer = records.offerOf(jobs.begin(cursor.offset, next.keyHash), cursor);
-        if (gate.admit(offer, this.#check)) return offer;
+        if (next === 'scanning') break;
+        if (next !== undefined) return next;
       }
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;

@@ -23,21 +23,24 @@ export class PartitionRing {
     this.partitions = partitions;
   }
 
-  /** @param drained the partitions that have no job for anyone in this turn */
-  giveOne(worker: Worker, drained: Set<QueuePartition>): boolean {
+  /**
+   * Gives one job, or a run of up to `most`. Returns their number.
+   *
+   * @param drained the partitions that have no job for anyone in this turn
+   */
+  give(worker: Worker, most: number, drained: Set<QueuePartition>): number {
     const { partitions } = this;
     for (let tried = 0; tried < partitions.length; tried++) {
       this.#nextGiver = (this.#nextGiver + 1) % partitions.length;
       const partition = partitions[this.#nextGiver]!;
       if (drained.has(partition) || !worker.reads(partition)) continue;
-      const offer = partition.take(worker.maySuspect);
-      if (offer === undefined && worker.maySuspect) drained.add(partition);
-      if (offer === undefined) continue;
-      worker.deliver(partition, offer);
+      const count = (most > 1 && worker.takeRun?.(partition, most)) || giveOne(partition, worker);
+      if (count === 0 && worker.maySuspect) drained.add(partition);
+      if (count === 0) continue;
       this.#lastGiver = partition;
-      return true;
+      return count;
     }
-    return false;
+    return 0;
   }
 
   /** Whether the worker can soon get a job from here. */
@@ -82,4 +85,11 @@ export class PartitionRing {
     this.#swappedMs = monotonicMs;
     return true;
   }
+}
+
+function giveOne(partition: QueuePartition, worker: Worker): number {
+  const offer = partition.take(worker.maySuspect);
+  if (offer === undefined) return 0;
+  worker.deliver(partition, offer);
+  return 1;
 }

@@ -3,14 +3,12 @@ import { backoffMs } from '../../../base/env/backoff.ts';
 import type { Timer } from '../../../base/env/ports.ts';
 import { ApiError, Errors } from '../../../base/model/errors.ts';
 import { MAX_HEADERS } from '../../../base/rpc/api/message-limits.ts';
+import type { Outcome } from '../../../base/rpc/api/queue-service.ts';
 import type {
   QueuePartition as Description,
   QueueStart,
 } from '../../../base/rpc/generated/varve/v1/admin.ts';
-import {
-  type Acknowledgement,
-  AcknowledgeType,
-} from '../../../base/rpc/generated/varve/v1/queue.codec.ts';
+import { AcknowledgeType } from '../../../base/rpc/generated/varve/v1/queue.codec.ts';
 import { onceEvery } from '../../../base/telemetry/once-every.ts';
 import { countHeldBack, countRecords } from '../../../core/broker/offsets/count-records.ts';
 import type { Partition } from '../../../core/replication/partition.ts';
@@ -22,7 +20,7 @@ import { DyingJobs } from './dying-jobs.ts';
 import { ErasureGate } from './erasure-gate.ts';
 import { GrowthGate } from './growth-gate.ts';
 import { JobReader } from './job-reader.ts';
-import { JobRecords, type Offer } from './job-records.ts';
+import { JobRecords, type Offer, type Run } from './job-records.ts';
 import { LeaderGate } from './leader-gate.ts';
 import { OldestJob } from './oldest-job.ts';
 import { PartitionMemory } from './partition-memory.ts';
@@ -227,6 +225,15 @@ export class QueuePartition {
     return undefined;
   }
 
+  /** Like `take`, for new jobs that need none of its checks. */
+  takeRun(most: number, maxBytes: number): Run | undefined {
+    if (this.gate.applies || this.records.isRedrive || this.jobs.drops.size > 0) return undefined;
+    if (this.#owner.queue.ordersKeys || !this.#mayOffer) return undefined;
+    const run = this.reader.takeRun(Math.min(most, MAX_ACTIVE - this.#activeCount), maxBytes);
+    for (const job of run?.jobs ?? []) this.#count(job, 1);
+    return run;
+  }
+
   /**
    * Keeps due jobs ready for a worker, whom they would miss if the confirmation began only then.
    * Returns whether to call it again within `RENEWAL_MS`.
@@ -282,7 +289,7 @@ export class QueuePartition {
   }
 
   /** @param onSaved is called when the outcome is stored */
-  acknowledge(job: Job, outcome: Acknowledgement, onSaved: () => void): void {
+  acknowledge(job: Job, outcome: Outcome, onSaved: () => void): void {
     const { type, error, stack = '', delayMs, skipped } = outcome;
     const { attempts, firstBackoffMs: firstMs, maxBackoffMs: maxMs } = this.#owner.queue;
     const { clock, random, meters } = this.#deps;
@@ -353,7 +360,11 @@ export class QueuePartition {
     if (!this.#copyGate.isOpen || !this.growths.isOpen) return false;
     if (this.#leaderGate.obstacle !== '') return false;
     if (this.jobs.dyingCount >= FEW_DYING && this.memory.isCramped()) return false;
-    return this.#running + this.#unsaved.length + this.jobs.dyingCount < MAX_ACTIVE;
+    return this.#activeCount < MAX_ACTIVE;
+  }
+
+  get #activeCount(): number {
+    return this.#running + this.#unsaved.length + this.jobs.dyingCount;
   }
 
   /** Whether it may have a job that an erasure can reach. A new leader reads none at first. */

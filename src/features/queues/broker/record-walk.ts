@@ -24,6 +24,10 @@ export class RecordWalk {
   /** Where the next read begins. */
   nextOffset: number;
   readonly bytes: number;
+  /** That of the current record. */
+  batch: BatchView | undefined;
+  /** The position at which the current record begins in its cursor. */
+  recordStart = 0;
   readonly #batches: readonly Uint8Array[];
   readonly #unread: Iterator<BatchView, undefined>;
   #cursor: RecordCursor | undefined;
@@ -37,6 +41,11 @@ export class RecordWalk {
     this.bytes = bytes;
     this.#batches = batches;
     this.#unread = withRecords(batches);
+  }
+
+  /** It stands where the last `seek` has found a record. */
+  get cursor(): RecordCursor | undefined {
+    return this.#cursor;
   }
 
   /** The memory that it takes: the read, and the records of the current batch once decompressed. */
@@ -72,12 +81,14 @@ export class RecordWalk {
   seek(from: number, room?: { readonly batchBytes: number }): RecordCursor | undefined {
     try {
       while (!this.#isAtRecord || this.#cursor!.offset < from) {
+        this.recordStart = this.#cursor?.position ?? 0;
         this.#isAtRecord = this.#cursor?.advance() ?? false;
         if (this.#isAtRecord) continue;
         this.#cursor = cursorOf(this.#slices.pop());
         if (this.#cursor !== undefined) continue;
         const batch = this.#unread.next().value;
         if (batch === undefined) return undefined;
+        this.batch = batch;
         this.#isCompressed = batch.compression !== 0;
         this.#cursor =
           this.#isCompressed && room !== undefined

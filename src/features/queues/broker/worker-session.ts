@@ -1,14 +1,16 @@
 import { ApiError, Errors } from '../../../base/model/errors.ts';
 import {
+  ACCEPTED,
   MAX_CAPACITY,
   MAX_DELAY_MS,
   MAX_RESERVE_MS,
+  type Outcome,
   WORK_VERSION,
 } from '../../../base/rpc/api/queue-service.ts';
 import {
-  type Acknowledgement,
   AcknowledgeType,
   type DeliveredJob,
+  type JobRun,
   type PartitionClaims,
   type Reclaim,
   type WorkRequest,
@@ -26,6 +28,8 @@ import {
 } from './worker.ts';
 
 const MESSAGE_BYTES = 1024 * 1024;
+/** About the size of the numbers of a run in a message. */
+const RUN_BYTES = 64;
 const MAX_WORKER_ID = 100;
 /** A worker of version 2 that holds no job may be silent for this many locks. */
 const IDLE_LOCKS = 3;
@@ -46,6 +50,13 @@ interface Delivery {
   readonly job: Job;
 }
 
+/** The outcomes of one request in one partition. One save stores them all. */
+interface Unconfirmed {
+  readonly partition: QueuePartition;
+  readonly ids: number[];
+  onSaved(): void;
+}
+
 /** One worker of a queue at one broker, and the jobs that it holds. The session is their lock. */
 export class WorkerSession implements Worker {
   identity: WorkerIdentity;
@@ -54,10 +65,13 @@ export class WorkerSession implements Worker {
   readonly #sink: WorkerSink;
   readonly #host: WorkerHost;
   readonly #held = new Map<number, Delivery>();
-  readonly #unconfirmed = new Map<number, QueuePartition>();
+  readonly #unconfirmed = new Set<Unconfirmed>();
+  /** Those of the request that it is reading. */
+  readonly #latest = new Map<QueuePartition, Unconfirmed>();
   /** The claims that are not answered yet. */
   #claims: readonly PartitionClaims[] = [];
   #jobs: DeliveredJob[] = [];
+  #runs: JobRun[] = [];
   #confirmed: number[] = [];
   #lost: number[] = [];
   #reclaims: Reclaim[] = [];
@@ -68,6 +82,7 @@ export class WorkerSession implements Worker {
   /** The first request is news also without capacity, as the worker must hear of the backlog. */
   #capacity = -1;
   #isVersion2 = false;
+  #takesRuns = false;
   #suspects = 0;
   /** The least that one of these suspects allows. */
   #maxSuspects = Number.POSITIVE_INFINITY;
@@ -108,7 +123,8 @@ export class WorkerSession implements Worker {
   /** @throws ApiError INVALID_REQUEST */
   receive(request: WorkRequest): void {
     if (this.isClosed || this.#isLeaving) return;
-    const { capacity, holdsSuspect, acknowledgements, claims, lockMs } = request;
+    const { capacity, holdsSuspect, acknowledgements, accepted = [], claims, lockMs } = request;
+    const hasOutcomes = acknowledgements.length + accepted.length > 0;
     if (capacity < 0 || capacity > MAX_CAPACITY)
       throw invalid(`the capacity of a worker must be from 0 to ${MAX_CAPACITY}, not ${capacity}`);
     this.#introduce(request);
@@ -119,13 +135,15 @@ export class WorkerSession implements Worker {
     this.batchSize = Math.max(1, request.batchSize ?? 1);
     this.#refusesSuspects = holdsSuspect;
     this.#silentMs = 0;
-    this.#owesResponse ||= acknowledgements.length === 0;
+    this.#owesResponse ||= !hasOutcomes;
     // A wake looks at all workers of the queue, which a mere heartbeat is not worth.
-    if (isSame && acknowledgements.length === 0) this.flush();
+    if (isSame && !hasOutcomes) this.flush();
     else this.#host.wake();
     let crashed = 0;
     for (const each of acknowledgements) if (each.crashed) crashed++;
-    for (const acknowledgement of acknowledgements) this.#acknowledge(acknowledgement, crashed);
+    for (const each of acknowledgements) this.#acknowledge(each.deliveryId, each, crashed);
+    for (const id of accepted) this.#acknowledge(id, ACCEPTED, crashed);
+    if (hasOutcomes) this.#latest.clear();
   }
 
   resume(): void {
@@ -190,8 +208,34 @@ export class WorkerSession implements Worker {
       redrivePartition: from.records.isRedrive ? from.source.topicPartition.partition : undefined,
       holdsKey: job.keyHash !== undefined || job.startedKeyHash !== undefined,
     });
-    this.#newsBytes += bytesOf(record) + topic.length;
-    if (this.#newsBytes >= MESSAGE_BYTES) this.flush();
+    this.#grow(bytesOf(record) + topic.length);
+  }
+
+  takeRun(from: QueuePartition, most: number): number {
+    const freeBytes = Math.min(MESSAGE_BYTES, this.#sliceBytes) - this.#newsBytes;
+    const run = this.#takesRuns ? from.takeRun(most, freeBytes) : undefined;
+    if (run === undefined) return 0;
+    const { jobs, batch, records } = run;
+    const { topic, partition } = from.source.topicPartition;
+    const deliveryId = this.#lastId + 1;
+    for (const job of jobs) {
+      from.lock(job);
+      this.#hold(from, job);
+    }
+    this.#runs.push({
+      deliveryId,
+      lockId: jobs[0]!.lockId,
+      topic,
+      partition,
+      count: jobs.length,
+      records,
+      baseOffset: batch.baseOffset,
+      lastOffset: batch.lastOffset,
+      baseTimestampMs: batch.baseTimestamp,
+      appendTimeMs: batch.timestampType === 'append' ? batch.maxTimestamp : undefined,
+    });
+    this.#grow(RUN_BYTES + topic.length + records.length);
+    return jobs.length;
   }
 
   /** This broker no longer leads the partition. */
@@ -201,8 +245,8 @@ export class WorkerSession implements Worker {
       this.#unhold(id, delivery);
       this.#lost.push(id);
     }
-    for (const [id, partition] of this.#unconfirmed)
-      if (partition === ended && this.#unconfirmed.delete(id)) this.#lost.push(id);
+    for (const each of this.#unconfirmed)
+      if (each.partition === ended && this.#unconfirmed.delete(each)) this.#lost.push(...each.ids);
   }
 
   /** Sends what is new. */
@@ -214,17 +258,18 @@ export class WorkerSession implements Worker {
     const hasNewBacklog = this.#isVersion2 && backlog !== undefined && this.#follow(backlog);
     const news = {
       jobs: this.#jobs,
+      runs: this.#runs,
       confirmed: this.#confirmed,
       lost: this.#lost,
       reclaims: this.#reclaims,
       lockMs: hasNewLock ? lockMs : 0,
       backlog: this.#backlog,
     };
-    const count = news.jobs.length + news.confirmed.length + news.lost.length;
+    const count = news.jobs.length + news.runs.length + news.confirmed.length + news.lost.length;
     // A worker that does not read gets no responses to its heartbeats, as they would pile up.
     const mayWait = this.#owesResponse || hasNewLock || hasNewBacklog;
     if (count + news.reclaims.length > 0 || (mayWait && this.#keepsUp)) {
-      [this.#jobs, this.#confirmed, this.#lost, this.#reclaims] = [[], [], [], []];
+      [this.#jobs, this.#runs, this.#confirmed, this.#lost, this.#reclaims] = [[], [], [], [], []];
       [this.#toldLockMs, this.#toldBacklog] = [lockMs, this.#backlog];
       this.#newsBytes = 0;
       this.#owesResponse = false;
@@ -239,8 +284,14 @@ export class WorkerSession implements Worker {
     return this.#isVersion2 && this.#held.size === 0;
   }
 
-  #introduce({ workerId = '', version = 0 }: WorkRequest): void {
+  #grow(newsBytes: number): void {
+    this.#newsBytes += newsBytes;
+    if (this.#newsBytes >= MESSAGE_BYTES) this.flush();
+  }
+
+  #introduce({ workerId = '', version = 0, takesRuns = false }: WorkRequest): void {
     this.#isVersion2 ||= version >= WORK_VERSION;
+    this.#takesRuns ||= takesRuns && this.#isVersion2;
     if (workerId === '') return;
     if (workerId.length > MAX_WORKER_ID)
       throw invalid(`a worker id may have ${MAX_WORKER_ID} characters, not ${workerId.length}`);
@@ -299,8 +350,8 @@ export class WorkerSession implements Worker {
   }
 
   /** @param crashed how many jobs the worker loses by a crash */
-  #acknowledge(acknowledgement: Acknowledgement, crashed: number): void {
-    const { deliveryId: id, type, delayMs = 0 } = acknowledgement;
+  #acknowledge(id: number, acknowledgement: Outcome, crashed: number): void {
+    const { type, delayMs = 0 } = acknowledgement;
     if (type < AcknowledgeType.accept || type > AcknowledgeType.reserve)
       throw invalid(
         `an acknowledgement has type ${type}; it must accept, retry, reject, release, postpone or reserve`,
@@ -320,10 +371,8 @@ export class WorkerSession implements Worker {
       this.#confirmed.push(id);
       return;
     }
-    this.#unconfirmed.set(id, partition);
-    const onSaved = (): void => {
-      if (this.#unconfirmed.delete(id)) this.#confirmed.push(id);
-    };
+    const { ids, onSaved } = this.#latest.get(partition) ?? this.#awaitSave(partition);
+    ids.push(id);
     const isCrash = type === AcknowledgeType.retry && acknowledgement.crashed;
     // A gateway that was paused does not know that another has extended the lease.
     const leaseMs = isCrash ? partition.leaseLeftMs(job) : 0;
@@ -334,6 +383,18 @@ export class WorkerSession implements Worker {
     else if (type === AcknowledgeType.reserve) partition.lease(job, delayMs, onSaved);
     else partition.acknowledge(job, acknowledgement, onSaved);
     if (acknowledgement.skipped) this.#host.skipped();
+  }
+
+  #awaitSave(partition: QueuePartition): Unconfirmed {
+    const ids: number[] = [];
+    const onSaved = (): void => {
+      if (ids.length > 0 && this.#unconfirmed.delete(unconfirmed))
+        this.#confirmed.push(...ids.splice(0));
+    };
+    const unconfirmed = { partition, ids, onSaved };
+    this.#unconfirmed.add(unconfirmed);
+    this.#latest.set(partition, unconfirmed);
+    return unconfirmed;
   }
 
   /** Returns the id of the delivery. */

@@ -54,6 +54,8 @@ export interface Worker {
   /** Whether it takes jobs of this partition. */
   reads(partition: QueuePartition): boolean;
   deliver(from: QueuePartition, offer: Offer): void;
+  /** Takes a run of up to `most` jobs, if there is one. Returns their number. */
+  takeRun?(from: QueuePartition, most: number): number;
   /** Sends what is new. */
   flush(backlog: Backlog): void;
   /** This broker no longer leads the partition. */

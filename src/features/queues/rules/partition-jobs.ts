@@ -86,6 +86,8 @@ export class PartitionJobs {
   readonly #errors = new SharedTexts();
   readonly #stacks = new SharedTexts();
   #changed = new Set<number>();
+  /** The index that was added to `#changed` last, as the next change mostly has the same. */
+  #lastChanged = -1;
   #dying: Job[] = [];
 
   /**
@@ -375,9 +377,10 @@ export class PartitionJobs {
   finish(job: Job): void {
     const index = this.#touch(job);
     const jobs = this.#chunks.get(index) ?? [];
-    const at = placeOf(jobs, job.offset);
-    assert(jobs[at] === job, 'a job is finished once');
-    if (jobs.length > FEW_JOBS) jobs.splice(at, 1);
+    const at = jobs.indexOf(job);
+    assert(at >= 0, 'a job is finished once');
+    if (jobs.length > FEW_JOBS && at === 0) jobs.shift();
+    else if (jobs.length > FEW_JOBS) jobs.splice(at, 1);
     else if (jobs.length > 1) this.#chunks.set(index, jobs.toSpliced(at, 1));
     else {
       this.#chunks.delete(index);
@@ -498,6 +501,7 @@ export class PartitionJobs {
     }));
     const [dying, freed] = [this.#dying, this.#freed];
     this.#changed = new Set();
+    this.#lastChanged = -1;
     this.#dying = [];
     this.#freed = [];
     return { nextOffset: this.nextOffset, chunks, startOffset, dying, freed };
@@ -568,8 +572,9 @@ export class PartitionJobs {
   #add(job: Job): void {
     const index = chunkOf(job.offset);
     const jobs = this.#chunks.get(index) ?? [];
-    const at = placeOf(jobs, job.offset);
-    if (at === jobs.length && at >= FEW_JOBS) jobs.push(job);
+    const isLast = jobs.length === 0 || jobs[jobs.length - 1]!.offset < job.offset;
+    const at = isLast ? jobs.length : placeOf(jobs, job.offset);
+    if (isLast && at >= FEW_JOBS) jobs.push(job);
     else this.#chunks.set(index, jobs.toSpliced(at, 0, job));
     if (this.#firstChunk !== undefined && index < this.#firstChunk) this.#firstChunk = index;
     this.size++;
@@ -584,7 +589,8 @@ export class PartitionJobs {
   /** Marks the chunk of a job as changed, and returns its index. */
   #touch({ offset }: Pick<Job, 'offset'>): number {
     const index = chunkOf(offset);
-    this.#changed.add(index);
+    if (index !== this.#lastChanged) this.#changed.add(index);
+    this.#lastChanged = index;
     return index;
   }
 }

@@ -2,8 +2,8 @@
 import type { GeneratedMessage } from '../../../protobuf/generated-codec.ts';
 import type { Layout, ProtobufWriter } from '../../../protobuf/protobuf-writer.ts';
 import { CorruptError } from '../../../../codec/reader.ts';
-import { boolSize, integerSize, packedSize, presentIntegerSize, textSize } from '../../../protobuf/field-sizes.ts';
-import { emptyMessage, type ProtobufReader } from '../../../protobuf/protobuf.ts';
+import { NO_BYTES, emptyMessage, type ProtobufReader } from '../../../protobuf/protobuf.ts';
+import { boolSize, bytesSize, integerSize, packedSize, presentIntegerSize, textSize } from '../../../protobuf/field-sizes.ts';
 import { readPlainRecord, sizePlainRecord, type PlainRecord, writePlainRecord } from './log.codec.ts';
 
 export const AcknowledgeType = {
@@ -27,10 +27,12 @@ export interface WorkRequest {
   readonly lockMs?: number | undefined;
   readonly claims?: Claims | undefined;
   readonly batchSize?: number | undefined;
+  readonly takesRuns?: boolean | undefined;
+  readonly accepted?: readonly number[] | undefined;
 }
 
 export function sizeWorkRequest(l: Layout, m: WorkRequest): number {
-  let n = textSize(m.queue) + integerSize(m.capacity) + boolSize(m.holdsSuspect) + textSize(m.workerId) + integerSize(m.version) + integerSize(m.lockMs) + integerSize(m.batchSize);
+  let n = textSize(m.queue) + integerSize(m.capacity) + boolSize(m.holdsSuspect) + textSize(m.workerId) + integerSize(m.version) + integerSize(m.lockMs) + integerSize(m.batchSize) + boolSize(m.takesRuns) + packedSize(m.accepted);
   if (m.acknowledgements) for (const each of m.acknowledgements) n += sizeAcknowledgement(l, each);
   if (m.claims) n += sizeClaims(l, m.claims);
   return n;
@@ -46,6 +48,8 @@ export function writeWorkRequest(w: ProtobufWriter, m: WorkRequest): void {
   w.integer(56, m.lockMs);
   if (m.claims) writeClaims(w, 66, m.claims);
   w.integer(72, m.batchSize);
+  w.bool(80, m.takesRuns);
+  w.packed(90, m.accepted);
 }
 
 export function readWorkRequest(r: ProtobufReader): WorkRequest {
@@ -58,6 +62,8 @@ export function readWorkRequest(r: ProtobufReader): WorkRequest {
   let f7 = 0;
   let f8: Claims | undefined;
   let f9 = 0;
+  let f10 = false;
+  const f11: number[] = [];
   while (r.hasMore) {
     const tag = r.tag();
     if (tag === 10) f1 = r.text();
@@ -72,6 +78,8 @@ export function readWorkRequest(r: ProtobufReader): WorkRequest {
     else if (tag === 56) f7 = r.int64();
     else if (tag === 66) f8 = readClaims(r);
     else if (tag === 72) f9 = r.int32();
+    else if (tag === 80) f10 = r.bool();
+    else if (tag >>> 3 === 11) r.int64s(tag, f11, 10000);
     else r.skip(tag);
   }
   return {
@@ -84,6 +92,8 @@ export function readWorkRequest(r: ProtobufReader): WorkRequest {
     lockMs: f7,
     claims: f8,
     batchSize: f9,
+    takesRuns: f10,
+    accepted: f11,
   };
 }
 
@@ -100,12 +110,14 @@ export interface WorkResponse {
   readonly lockMs: number;
   readonly backlog: number;
   readonly reclaims: readonly Reclaim[];
+  readonly runs: readonly JobRun[];
 }
 
 export function sizeWorkResponse(l: Layout, m: WorkResponse): number {
   let n = packedSize(m.confirmed) + packedSize(m.lost) + integerSize(m.lockMs) + integerSize(m.backlog);
   if (m.jobs) for (const each of m.jobs) n += sizeDeliveredJob(l, each);
   if (m.reclaims) for (const each of m.reclaims) n += sizeReclaim(l, each);
+  if (m.runs) for (const each of m.runs) n += sizeJobRun(l, each);
   return n;
 }
 
@@ -116,6 +128,7 @@ export function writeWorkResponse(w: ProtobufWriter, m: WorkResponse): void {
   w.integer(32, m.lockMs);
   w.integer(40, m.backlog);
   if (m.reclaims) for (const each of m.reclaims) writeReclaim(w, 50, each);
+  if (m.runs) for (const each of m.runs) writeJobRun(w, 58, each);
 }
 
 export function readWorkResponse(r: ProtobufReader): WorkResponse {
@@ -125,6 +138,7 @@ export function readWorkResponse(r: ProtobufReader): WorkResponse {
   let f4 = 0;
   let f5 = 0;
   const f6: Reclaim[] = [];
+  const f7: JobRun[] = [];
   while (r.hasMore) {
     const tag = r.tag();
     if (tag === 10) f1.push(readDeliveredJob(r));
@@ -133,6 +147,7 @@ export function readWorkResponse(r: ProtobufReader): WorkResponse {
     else if (tag === 32) f4 = r.int64();
     else if (tag === 40) f5 = r.int32();
     else if (tag === 50) f6.push(readReclaim(r));
+    else if (tag === 58) f7.push(readJobRun(r));
     else r.skip(tag);
   }
   return {
@@ -142,6 +157,7 @@ export function readWorkResponse(r: ProtobufReader): WorkResponse {
     lockMs: f4,
     backlog: f5,
     reclaims: f6,
+    runs: f7,
   };
 }
 
@@ -351,6 +367,80 @@ export function readReclaim(r: ProtobufReader): Reclaim {
   return {
     lockId: f1,
     deliveryId: f2,
+  };
+}
+
+export interface JobRun {
+  readonly deliveryId: number;
+  readonly lockId: number;
+  readonly topic: string;
+  readonly partition: number;
+  readonly count: number;
+  readonly records: Uint8Array;
+  readonly baseOffset: number;
+  readonly lastOffset: number;
+  readonly baseTimestampMs: number;
+  readonly appendTimeMs: number | undefined;
+}
+
+export function sizeJobRun(l: Layout, m: JobRun): number {
+  const place = l.reserve();
+  let n = integerSize(m.deliveryId) + integerSize(m.lockId) + textSize(m.topic) + integerSize(m.partition) + integerSize(m.count) + bytesSize(m.records) + integerSize(m.baseOffset) + integerSize(m.lastOffset) + integerSize(m.baseTimestampMs) + presentIntegerSize(m.appendTimeMs);
+  return l.inner(place, n);
+}
+
+export function writeJobRun(w: ProtobufWriter, tag: number, m: JobRun): void {
+  w.begin(tag);
+  w.integer(8, m.deliveryId);
+  w.integer(16, m.lockId);
+  w.text(26, m.topic);
+  w.integer(32, m.partition);
+  w.integer(40, m.count);
+  w.bytes(50, m.records);
+  w.integer(56, m.baseOffset);
+  w.integer(64, m.lastOffset);
+  w.integer(72, m.baseTimestampMs);
+  w.presentInteger(80, m.appendTimeMs);
+}
+
+export function readJobRun(r: ProtobufReader): JobRun {
+  const outer = r.enter(2);
+  let f1 = 0;
+  let f2 = 0;
+  let f3 = '';
+  let f4 = 0;
+  let f5 = 0;
+  let f6 = NO_BYTES;
+  let f7 = 0;
+  let f8 = 0;
+  let f9 = 0;
+  let f10: number | undefined;
+  while (r.hasMore) {
+    const tag = r.tag();
+    if (tag === 8) f1 = r.int64();
+    else if (tag === 16) f2 = r.int64();
+    else if (tag === 26) f3 = r.name();
+    else if (tag === 32) f4 = r.int32();
+    else if (tag === 40) f5 = r.int32();
+    else if (tag === 50) f6 = r.bytes();
+    else if (tag === 56) f7 = r.int64();
+    else if (tag === 64) f8 = r.int64();
+    else if (tag === 72) f9 = r.int64();
+    else if (tag === 80) f10 = r.int64();
+    else r.skip(tag);
+  }
+  r.leave(outer);
+  return {
+    deliveryId: f1,
+    lockId: f2,
+    topic: f3,
+    partition: f4,
+    count: f5,
+    records: f6,
+    baseOffset: f7,
+    lastOffset: f8,
+    baseTimestampMs: f9,
+    appendTimeMs: f10,
   };
 }
 

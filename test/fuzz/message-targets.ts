@@ -276,6 +276,8 @@ const queueMessages: readonly Target[] = [
         acknowledgements,
         workerId: 'w',
         version: 2,
+        takesRuns: true,
+        accepted: [2, 3],
         lockMs: 1000,
         claims: { partitions: [{ topic: 'orders', partition: 0, lockIds: [7, 2 ** 47] }] },
       },

@@ -276,6 +276,8 @@ const kinds: Kind[] = [
       version: int32,
       lockMs: int64,
       batchSize: int32,
+      takesRuns: fc.boolean(),
+      accepted: some(int64),
       claims: fc.option(
         fc.record({
           partitions: some(fc.record({ topic: text, partition: int32, lockIds: some(int64) })),
@@ -342,6 +344,20 @@ const kinds: Kind[] = [
       lockMs: int64,
       backlog: int32,
       reclaims: some(fc.record({ lockId: int64, deliveryId: int64 })),
+      runs: some(
+        fc.record({
+          deliveryId: int64,
+          lockId: int64,
+          topic: text,
+          partition: int32,
+          count: int32,
+          records: bytes,
+          baseOffset: int64,
+          lastOffset: int64,
+          baseTimestampMs: int64,
+          appendTimeMs: version,
+        }),
+      ),
     }),
   },
   {

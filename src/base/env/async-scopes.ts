@@ -46,7 +46,8 @@ export async function runCommitting<T>(work: () => T | Promise<T>): Promise<T> {
 }
 
 /** The rest of the current async function runs within `scope`. */
-export const enterScope = (scope: AsyncScope): void => storage.enterWith(withScope(scope, storage.getStore()));
+export const enterScope = (scope: AsyncScope): void =>
+  storage.enterWith(withScope(scope, storage.getStore()));
 
 function withScope(scope: AsyncScope, outer: readonly AsyncScope[] | undefined): AsyncScope[] {
   // A function may run one loop after the other for ever.

@@ -1,5 +1,11 @@
 import type { Random } from '../../base/env/ports.ts';
-import { ACCEPTED, MAX_CAPACITY, type Outcome, WORK_VERSION, workMethod } from '../../base/rpc/api/queue-service.ts';
+import {
+  ACCEPTED,
+  MAX_CAPACITY,
+  type Outcome,
+  WORK_VERSION,
+  workMethod,
+} from '../../base/rpc/api/queue-service.ts';
 import type { Queue } from '../../base/rpc/generated/varve/v1/admin.ts';
 import {
   type Acknowledgement,

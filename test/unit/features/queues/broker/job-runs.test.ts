@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { workMethod } from '../../../../../src/base/rpc/api/queue-service.ts';
 import { openStream } from '../../../../../src/base/rpc/method.ts';
 import { jobsOf } from '../../../../../src/client/queue/job-runs.ts';
+import { firstSeed } from '../../../../support/property-seed.ts';
 import { fail, IDLE, queueWorld, upTo } from '../../../../support/queue-world.ts';
 import { erasureWorld } from '../../event-stores/broker/erasures/erasure-world.ts';
 
@@ -57,7 +58,8 @@ test.each([
     await run(admin.createQueue(name, { topics: ['u'], ...spec }));
   const quick = rawWorker(world, { queue: 'runs' });
   const plain = rawWorker(world, { queue: 'single', takesRuns: false });
-  for (const { compression, records } of fc.sample(batches, 1)[0]) {
+  const [sampled] = await fc.sample(batches, { numRuns: 1, seed: firstSeed });
+  for (const { compression, records } of sampled) {
     const producer = client.producer({ compression });
     await run(producer.sendBatch(records.map((record) => ({ topic: 'u', ...record }))));
   }

@@ -19,6 +19,7 @@ const NEEDED = [
   'outcomes with JOB_LOST',
   'retries that returned from another broker',
   'runs after a confirmed accept',
+  'runs of jobs',
   'stored outcomes of reclaimed jobs',
   'stored outcomes of share consumers',
   'calm changes of leader',

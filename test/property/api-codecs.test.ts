@@ -645,7 +645,7 @@ describe.each(kinds)('$name', ({ name, codec, message }) => {
 
   test('with too many entries is refused', () => {
     for (const field of repeated) {
-      const tag = (field.id << 3) | 2;
+      const tag = (field.id << 3) | (field.type === 'int64' ? 0 : 2);
       const entries = (count: number): Uint8Array =>
         new Uint8Array(count * 2).map((_, i) => (i % 2 === 0 ? tag : 0));
       expect(codec.decode(entries(MAX_ENTRIES))[field.name]).toHaveLength(MAX_ENTRIES);

@@ -66,6 +66,12 @@ const bundle = (input, output, options) =>
         output: {
           // They are in the types; a process keeps the text of all that it has loaded.
           comments: { jsdoc: false },
+          // One character beyond Latin-1 would make a whole file take two bytes for each.
+          minify: {
+            compress: false,
+            mangle: false,
+            codegen: { removeWhitespace: false, asciiOnly: true },
+          },
           polyfillRequire: false,
           dynamicImportInCjs: false,
           ...output,

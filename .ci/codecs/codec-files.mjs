@@ -37,11 +37,12 @@ export function codecFiles(files, textOf) {
     for (const type of messagesIn(space)) if (!fileOf.has(type)) fileOf.set(type, file);
     return file;
   });
-  root.resolveAll();
   // A set hands out what is added to it during the walk.
   const reached = new Set(all.flatMap((file) => file.roots));
   for (const type of reached) {
-    for (const { resolvedType: inner, fullName } of type.fieldsArray) {
+    for (const field of type.fieldsArray) {
+      // Other messages may refer to files that have no rules.
+      const { resolvedType: inner, fullName } = field.resolve();
       if (!(inner instanceof protobuf.Type)) continue;
       if (fileOf.get(inner).roots.includes(inner)) throw new Error(`${fullName} holds a root`);
       reached.add(inner);
@@ -179,7 +180,8 @@ class CodecFile {
   }
 
   #writeCode({ write, type }, fields, isRoot) {
-    const writer = `w: ${this.runtime('ProtobufWriter')}${isRoot ? '' : ', tag: number'}`;
+    const name = isRoot && fields.length === 0 ? '_w' : 'w';
+    const writer = `${name}: ${this.runtime('ProtobufWriter')}${isRoot ? '' : ', tag: number'}`;
     return block(`export function ${write}(${writer}, ${parameterOf(type, fields)}): void`, [
       ...(isRoot ? [] : ['w.begin(tag);']),
       ...fields.map((field) => (field.guard ? `${field.guard} ${field.write}` : field.write)),

@@ -54,7 +54,7 @@ function kindOf(field) {
       : { code: message, rules: ['required', 'emptyIfAbsent'] };
   }
   if (scalarOf(field) === undefined) return undefined;
-  if (repeated && type === 'int64') return { code: numberList, rules: ['max'] };
+  if (repeated && type.startsWith('int')) return { code: numberList, rules: ['max'] };
   if (repeated) return type === 'string' ? { code: textList, rules: [] } : undefined;
   // protobufjs represents `optional` as a oneof with one member.
   if (partOf !== null) {
@@ -160,6 +160,7 @@ function numberList(field, { max }, { tag, sent, variable }, file) {
     ...writtenBy('packed', tag, sent, file),
     // The numbers may come packed, or each with a tag.
     isOwnTag: `tag >>> 3 === ${field.id}`,
+    // An `int32` is written like an `int64`.
     read: `r.int64s(tag, ${variable}${max === undefined ? '' : `, ${max}`});`,
   };
 }

@@ -45,6 +45,15 @@ export const files = {
     hasTypes: true,
   },
 
+  'varve/v1/admin.proto': {
+    folder: 'src/base/rpc/generated/varve/v1',
+    hasTypes: true,
+    roots: ['GetCapabilities', 'DescribeTopics', 'AllocateProducerId'].flatMap((call) => [
+      `${call}Request`,
+      `${call}Response`,
+    ]),
+  },
+
   'varve/v1/log.proto': {
     folder: 'src/base/rpc/generated/varve/v1',
     roots: ['ProduceRequest', 'ProduceResponse', 'FetchRequest', 'FetchResponse'],

@@ -1,4 +1,4 @@
-import { useNativeCrc32c } from '../base/codec/crc32c.ts';
+import { useNativeCrc32cSoon } from '../base/codec/crc32c.ts';
 import { NodeClock } from '../base/env/node-clock.ts';
 import { NodeRandom } from '../base/env/node-random.ts';
 import { NodeTimers } from '../base/env/node-timers.ts';
@@ -52,7 +52,7 @@ export async function connectWith(
   onlyKnown('`connect`', options, names);
   await requireRunningTimers();
   // Half of a reader's time goes into checksums without it.
-  useNativeCrc32c();
+  useNativeCrc32cSoon();
   const logger = unfailingLogger(options.logger ?? warningLogger(warnProcess));
   const tls = await clientTls(options, timers, logger);
   const tracing = options.tracing === false ? undefined : await loadTracing();

@@ -6,24 +6,28 @@ type Crc32c = (bytes: Uint8Array, seed: number) => number;
 const POLYNOMIAL = 0x82f63b78;
 /** For fewer bytes a native call costs more than it saves (about 120 ns for each call). */
 const NATIVE_FROM_BYTES = 256;
+/** Up to here, loading native code costs more than it saves. */
+const FEW_BYTES = 256 * 1024;
 
 const tables = makeTables();
 /** Null if the package is not installed. */
 let native: Crc32c | null | undefined;
+let bytesUntilNative = Number.POSITIVE_INFINITY;
 
 /**
  * CRC-32C (RFC 3720 B.4) as an unsigned number. `seed` is the checksum of the bytes before:
  * `crc32c(b, crc32c(a))` is the checksum of `a` followed by `b`.
  */
 export function crc32c(bytes: Uint8Array, seed = 0): number {
-  if (native && bytes.length >= NATIVE_FROM_BYTES) return native(bytes, seed);
-  return slicedCrc32c(bytes, 0, bytes.length, seed);
+  return nativeFor(bytes.length)?.(bytes, seed) ?? slicedCrc32c(bytes, 0, bytes.length, seed);
 }
 
 /** As `crc32c` of a subarray, which costs as much to make as a short checksum does. */
 export function crc32cOfRange(bytes: Uint8Array, from: number, end: number): number {
-  if (!native || end - from < NATIVE_FROM_BYTES) return slicedCrc32c(bytes, from, end, 0);
-  return native(new Uint8Array(bytes.buffer, bytes.byteOffset + from, end - from), 0);
+  return (
+    nativeFor(end - from)?.(new Uint8Array(bytes.buffer, bytes.byteOffset + from, end - from), 0) ??
+    slicedCrc32c(bytes, from, end, 0)
+  );
 }
 
 /**
@@ -34,6 +38,20 @@ export function crc32cOfRange(bytes: Uint8Array, from: number, end: number): num
 export function useNativeCrc32c(): boolean {
   if (native === undefined) native = loadNative();
   return native !== null;
+}
+
+/** Like `useNativeCrc32c`, but a program that checks only a few bytes never loads it. */
+export function useNativeCrc32cSoon(): void {
+  bytesUntilNative = Math.min(bytesUntilNative, FEW_BYTES);
+}
+
+function nativeFor(length: number): Crc32c | null | undefined {
+  if (length < NATIVE_FROM_BYTES) return undefined;
+  if (native === undefined) {
+    bytesUntilNative -= length;
+    if (bytesUntilNative < 0) useNativeCrc32c();
+  }
+  return native;
 }
 
 function loadNative(): Crc32c | null {

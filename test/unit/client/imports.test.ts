@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
+import { startBroker } from '../../../src/testing/main.ts';
 
 const main = new URL('../../../src/client/main.ts', import.meta.url).href;
 const transport = new URL('../../../src/base/rpc/grpc/grpc-transport.ts', import.meta.url).href;
@@ -44,22 +45,39 @@ test('importing the client loads no module above rpc, and only a package that is
   expect(own.filter((url) => !modules.includes(moduleOf(url) ?? ''))).toEqual([]);
 });
 
-test('a client that connects has the native checksum if it is there, and needs it for nothing', async () => {
-  const connected = (before: string) => `
-    import { createRequire, registerHooks } from 'node:module';
+/** The packages that a program loads which sends one value of this size. */
+async function packagesOfSend(valueBytes: number, before = ''): Promise<Set<string | undefined>> {
+  await using broker = await startBroker();
+  await (await broker.connect()).admin().createTopic({ name: 'orders' });
+  const printed = await printedBy(`
+    import { randomBytes } from 'node:crypto';
+    import { registerHooks } from 'node:module';
     const loaded = [];
     ${before}
     registerHooks({ load(url, context, next) { loaded.push(url); return next(url, context); } });
     const { connect } = await import(${JSON.stringify(main)});
-    const { code } = await connect({ brokers: ['127.0.0.1:1'] }).catch((error) => error);
-    console.log(code + ' ' + loaded.some((url) => url.includes('@node-rs/crc32')));
-  `;
+    const client = await connect({ brokers: ['${broker.address}'] });
+    await client.producer().send({ topic: 'orders', value: randomBytes(${valueBytes}) });
+    await client.close();
+    console.log(JSON.stringify(loaded));
+  `);
+  return new Set((JSON.parse(printed) as string[]).map(packageOf));
+}
+
+test('a first send loads neither protobufjs nor the native checksum', async () => {
+  const packages = await packagesOfSend(1000);
+  expect(packages).toContain('@grpc/grpc-js');
+  expect(packages).not.toContain('protobufjs');
+  expect(packages).not.toContain('@node-rs/crc32');
+});
+
+test('a client that sends much has the native checksum if it is there, and needs it for nothing', async () => {
   const missing = `registerHooks({ resolve(name, context, next) {
     if (name === '@node-rs/crc32') throw new Error('not installed');
     return next(name, context);
   } });`;
-  expect(await printedBy(connected(''))).toBe('NETWORK_EXCEPTION true\n');
-  expect(await printedBy(connected(missing))).toBe('NETWORK_EXCEPTION false\n');
+  expect(await packagesOfSend(500_000)).toContain('@node-rs/crc32');
+  expect(await packagesOfSend(500_000, missing)).not.toContain('@node-rs/crc32');
 });
 
 test('connecting loads gRPC beside that, and nothing of the broker', async () => {

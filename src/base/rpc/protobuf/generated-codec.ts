@@ -13,6 +13,8 @@ export interface GeneratedMessage<T> {
 interface CodecOptions {
   /** How much memory the decoded form of a message with this many bytes may take. */
   heapBytes?(messageBytes: number): number;
+  /** In place of `MAX_SUBMESSAGES`. */
+  readonly maxSubmessages?: number;
   /** Which pieces of records are sent without a copy. */
   readonly shares?: Shares;
   /** It has branded ids. Their range is asserted, but a bad one from a peer is no bug. */
@@ -30,7 +32,7 @@ interface CodecOptions {
  */
 export function generatedCodec<T>(
   { size, write, read }: GeneratedMessage<T>,
-  { heapBytes, shares, hasIds }: CodecOptions = {},
+  { heapBytes, maxSubmessages, shares, hasIds }: CodecOptions = {},
 ): MessageCodec<T> {
   function written(message: T, layout: Layout): ProtobufWriter {
     const writer = new ProtobufWriter(size(layout, message), layout);
@@ -38,7 +40,7 @@ export function generatedCodec<T>(
     return writer;
   }
   const decode = (bytes: Uint8Array): T =>
-    read(new ProtobufReader(bytes, heapBytes?.(bytes.length)));
+    read(new ProtobufReader(bytes, heapBytes?.(bytes.length), maxSubmessages));
   return {
     encode: (message) => written(message, new Layout()).finish(),
     decode: hasIds ? (bytes) => corruptIfBroken(() => decode(bytes)) : decode,

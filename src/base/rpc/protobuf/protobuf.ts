@@ -60,6 +60,7 @@ export class ProtobufReader {
   readonly #bytes: Uint8Array;
   #position = 0;
   #submessages = 0;
+  readonly #maxSubmessages: number;
   #heapBytesLeft: number;
   /** Where the current message ends: the whole one, or the one entered last. */
   #end: number;
@@ -70,7 +71,12 @@ export class ProtobufReader {
   #high = 0;
 
   /** @param heapBytes how much memory the views, texts and messages that are read may take */
-  constructor(bytes: Uint8Array, heapBytes: number = Number.POSITIVE_INFINITY) {
+  constructor(
+    bytes: Uint8Array,
+    heapBytes: number = Number.POSITIVE_INFINITY,
+    maxSubmessages: number = MAX_SUBMESSAGES,
+  ) {
+    this.#maxSubmessages = maxSubmessages;
     this.#bytes = bytes;
     this.#end = bytes.length;
     this.#heapBytesLeft = heapBytes;
@@ -220,8 +226,8 @@ export class ProtobufReader {
   }
 
   #countSubmessage(): void {
-    if (++this.#submessages > MAX_SUBMESSAGES) {
-      throw new CorruptError(`more than ${MAX_SUBMESSAGES} messages are inside one`);
+    if (++this.#submessages > this.#maxSubmessages) {
+      throw new CorruptError(`more than ${this.#maxSubmessages} messages are inside one`);
     }
   }
 

@@ -10,7 +10,7 @@ const generate = (fields: string, rules: object = {}) =>
 test.each([
   'double a = 1;',
   'sint32 a = 1;',
-  'repeated int32 a = 1;',
+  'repeated sint32 a = 1;',
   'repeated bytes a = 1;',
   'map<string, string> a = 1;',
 ])('an unsupported field is named, not encoded wrongly: %s', (fields) => {

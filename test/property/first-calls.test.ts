@@ -6,6 +6,7 @@ import { type AdminMethods, adminMethods } from '../../src/base/rpc/api/services
 import type { Method } from '../../src/base/rpc/method.ts';
 import { ADMIN_BUDGET, reflectedMethods } from '../../src/base/rpc/protobuf/proto-codec.ts';
 import { MAX_SUBMESSAGES } from '../../src/base/rpc/protobuf/protobuf.ts';
+import { topicName } from '../../src/client/options.ts';
 import { effort } from '../support/effort.ts';
 import { loadProto } from '../support/load-proto.ts';
 
@@ -62,4 +63,8 @@ test('a request for descriptions is held to the budget of administration', () =>
   const { request } = adminMethods.describeTopics;
   const names = Array.from({ length: ADMIN_BUDGET.maxFields + 1 }, () => 'orders');
   expect(() => request.decode(request.encode({ names }))).toThrow(CorruptError);
+});
+
+test('a topic with half a surrogate pair is refused, as the response would name another', () => {
+  expect(() => topicName('orders\ud800')).toThrow('is not valid Unicode');
 });

@@ -13,8 +13,8 @@ import type { NeedsPermit, ResponsePermit } from './response-permit.ts';
 export const USUAL_LIMIT = 500;
 /** A response ends with the record that passes this size. gRPC's clients take 4 MiB by default. */
 export const RESPONSE_BYTES: number = 1024 * 1024;
-/** A larger batch begins a response, as its record might not fit into those 4 MiB behind others. */
-const LARGE_BATCH_BYTES = 2 * RESPONSE_BYTES;
+/** A larger batch or record begins a response, as it might not fit into those 4 MiB behind others. */
+const LARGE_BYTES = 2 * RESPONSE_BYTES;
 const NO_HEADERS: Record['headers'] = [];
 
 /** At least what a record takes in a response. */
@@ -117,7 +117,7 @@ export class RecordCache {
   #mustWait(next: FetchedBatch): boolean {
     if (!this.#hasRecords) return false;
     next.cursor ??= this.#decoder.cursorOf(next);
-    return contentBytesOf(next) > LARGE_BATCH_BYTES;
+    return contentBytesOf(next) > LARGE_BYTES;
   }
 
   #pull(limit: number): Record[] {
@@ -135,6 +135,7 @@ export class RecordCache {
         records.push(record);
         this.#hasRecords = true;
         bytes += sizeOf(record);
+        if ((this.#opened.at(-1)?.cursor?.nextBytes ?? 0) > LARGE_BYTES) break;
       }
     } catch (error) {
       this.#failure = { error };

@@ -198,6 +198,18 @@ export class RecordCursor {
     return this.#reader.position;
   }
 
+  /** The size that the next record claims; 0 if there is none. Only `advance` checks it. */
+  get nextBytes(): number {
+    const { bytes, position } = this.#reader;
+    let zigZagged = 0;
+    for (let at = position, scale = 1; at < this.#limit; scale *= 0x80) {
+      const byte = bytes[at++]!;
+      zigZagged += (byte & 0x7f) * scale;
+      if (byte < 0x80) break;
+    }
+    return zigZagged / 2;
+  }
+
   /** A view of the records between two positions. */
   between(start: number, end: number): Uint8Array {
     return this.#reader.bytes.subarray(start, end);

@@ -91,6 +91,17 @@ test('small records do not push a large one past the 4 MiB that gRPC takes', asy
   expect((await drain('read')).values).toHaveLength(3_001);
 });
 
+test.for(['none', 'gzip'])('nor do those of its own batch: %s', async (compression) => {
+  const { root, run, drain } = await gatewayWorld(1, {
+    nodes: 1,
+    settings: { 'message.max.bytes': '5000000' },
+  });
+  const values = [...Array(3_000).fill(200), 3_800_000, 200].map((bytes) => Buffer.alloc(bytes));
+  const producer = root.producer({ batchBytes: 4_900_000, compression });
+  await run(producer.sendBatch(values.map((value) => ({ topic: 't', value }))));
+  expect((await drain('read')).values).toHaveLength(3_002);
+});
+
 test.for([
   { what: 'grows for a quick caller', msOf: () => 0, sizes: [500, 1_000, 2_000, 4_000, 4_000] },
   { what: 'stays for a slow one', msOf: () => 50, sizes: [500, 500, 500] },

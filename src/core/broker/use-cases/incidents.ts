@@ -127,10 +127,11 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
 
 /** A finding about partitions is shown to those who may see one. */
 function shownFinding(
-  { kind, cause, nextStep, nodeIds = [], partitions: all }: Finding,
+  { kind, cause, nextStep, action, nodeIds = [], partitions: all }: Finding,
   isVisible: (topic: string) => boolean,
 ): Problem[] {
-  if (all === undefined) return [problem(kind, { cause, nextStep, nodeIds })];
+  if (all === undefined)
+    return [{ ...problem(kind, { cause, nextStep, nodeIds }), ...(action && { action }) }];
   const partitions = [...Map.groupBy(all, ({ topic }) => topic)]
     .filter(([topic]) => isVisible(topic))
     .sort(([a], [b]) => usersFirst(a, b))

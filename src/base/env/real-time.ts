@@ -41,10 +41,11 @@ export function globalTime(): RealTime {
   };
 }
 
-/** Well beyond the millisecond that the shortest timeout takes. */
-const PROBED_SECONDS = 0.02;
-/** A timer that is due needs one. The others leave room for a runtime with another order. */
-const PROBED_TURNS = 10;
+/**
+ * A timer is fake if the event loop has turned in so many different milliseconds without it. A pause
+ * of the process counts as one, as even an overdue timer may take another millisecond after it.
+ */
+const PROBED_MS = 100;
 
 /**
  * Whether the global timers fire while the event loop goes on. Their identity would not tell, as
@@ -62,8 +63,11 @@ async function fires(time: RealTime): Promise<boolean> {
   time.setImmediate(() => pending--);
   time.setTimeout(() => pending--, 0);
   // Fake timers leave this clock alone.
-  const end = process.uptime() + PROBED_SECONDS;
-  for (let late = 0; pending > 0 && late < PROBED_TURNS; await scheduler.yield())
-    if (process.uptime() > end) late++;
+  for (
+    const seen = new Set<number>();
+    pending > 0 && seen.size < PROBED_MS;
+    await scheduler.yield()
+  )
+    seen.add(Math.floor(1_000 * process.uptime()));
   return pending === 0;
 }

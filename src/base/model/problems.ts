@@ -71,6 +71,7 @@ const actionTexts = {
   start: (nodes: string) => `start ${nodes}`,
   'mend-tls': (nodes: string) => `mend the TLS handshakes of ${nodes}`,
   mount: (nodes: string) => `restart ${nodes} with the data directory that the cluster knows`,
+  refill: (nodes: string) => `wait while the controller refills ${nodes}`,
 };
 
 /**

@@ -7,7 +7,8 @@ export function remediesOf(reported: readonly Problem[]): Remedies {
   const remedies = new Map<number, Action['kind']>();
   for (const { kind, nodeIds, action } of reported) {
     if (kind === 'handshake-failed') for (const id of nodeIds) remedies.set(id, 'mend-tls');
-    if (action?.kind === 'mount') for (const id of action.nodeIds) remedies.set(id, 'mount');
+    if (action?.kind === 'mount' || action?.kind === 'refill')
+      for (const id of action.nodeIds) remedies.set(id, action.kind);
   }
   return remedies;
 }

@@ -146,6 +146,25 @@ test.each(['a replaced disk', 'an older copy of its disk'])(
   },
 );
 
+test('a node that is about to be refilled is not to be started', async () => {
+  const world = await running('    ', { 'broker.session.timeout.ms': '60s' });
+  const { cluster } = world;
+  const id = ((await cluster.controller(1)) % 3) + 1;
+  await world.start(4);
+  await cluster.stop(id);
+  cluster.wipe(id);
+  // The controller waits for the report of this one before it begins.
+  isolate(cluster, 4);
+  world.boot(id).catch(() => {});
+  let advice = '';
+  for (let left = 100; left > 0 && !advice.includes('refills'); left--) {
+    await cluster.pass(50);
+    advice = adviceOf(await world.problems());
+  }
+  expect(advice).toContain(`wait while the controller refills node ${id}`);
+  expect(advice).not.toMatch(new RegExp(`\\bstart nodes? ${id}`));
+});
+
 test('a deleted topic that keeps an empty disk out is named with its purge', async () => {
   const world = await running('   ');
   const { cluster } = world;

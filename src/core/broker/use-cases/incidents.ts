@@ -127,11 +127,10 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
 
 /** A finding about partitions is shown to those who may see one. */
 function shownFinding(
-  { kind, cause, nextStep, action, nodeIds = [], partitions: all }: Finding,
+  { kind, cause, nextStep, nodeIds = [], partitions: all }: Finding,
   isVisible: (topic: string) => boolean,
 ): Problem[] {
-  if (all === undefined)
-    return [{ ...problem(kind, { cause, nextStep, nodeIds }), ...(action && { action }) }];
+  if (all === undefined) return [problem(kind, { cause, nextStep, nodeIds })];
   const partitions = [...Map.groupBy(all, ({ topic }) => topic)]
     .filter(([topic]) => isVisible(topic))
     .sort(([a], [b]) => usersFirst(a, b))

@@ -189,11 +189,11 @@ const hasStep = (needs: readonly Need[]): boolean => needs.some(({ step }) => st
 function findingOf({ step, isUnderWay, ...need }: Need, { repairMode }: Situation): Finding {
   if (isUnderWay) return { kind: 'repair-running', ...need };
   if (step === undefined || repairMode === 'off') return { kind: 'repair-needed', ...need };
-  const { nextStep } = need;
-  // It tells health that the node runs, so that no other problem advises starting it.
-  const action = typeof nextStep !== 'string' && nextStep.kind === 'mount' ? nextStep : undefined;
-  const waiting = 'the controller is taking care of that';
-  return { kind: 'repair-running', ...need, nextStep: waiting, action };
+  const nextStep =
+    step.kind === 'replace'
+      ? ({ kind: 'refill', nodeIds: [step.applicant.nodeId] } as const)
+      : 'the controller is taking care of that';
+  return { kind: 'repair-running', ...need, nextStep };
 }
 
 const UNFINISHED: Finding = {

@@ -1,6 +1,6 @@
 import type { DiskSize } from '../../../base/model/disk-report.ts';
 import type { NodeId, TopicId, TopicPartition } from '../../../base/model/ids.ts';
-import type { Action, Advice, ProblemKind } from '../../../base/model/problems.ts';
+import type { Advice, ProblemKind } from '../../../base/model/problems.ts';
 import type {
   ReportedReplica,
   ReportReplicasResponse,
@@ -115,8 +115,6 @@ export interface Need extends Advice {
 /** A problem whose partitions are named only to those who may see them. */
 export interface Finding extends Advice {
   readonly kind: ProblemKind;
-  /** What an operator could do, where `nextStep` says to wait. */
-  readonly action?: Action | undefined;
   readonly nodeIds?: readonly number[] | undefined;
   readonly partitions?: readonly TopicPartition[] | undefined;
 }

@@ -38,7 +38,7 @@ import { ConnectionGuard } from './connection-guard.ts';
 import { credentialsOf, routingIn, takeAuthorization } from './grpc-headers.ts';
 import { dropCall, replaceDecoder, setUpSessions, streamOf } from './grpc-internals.ts';
 import { grpcLibrary } from './grpc-library.ts';
-import { GrpcServerCall, peerName } from './grpc-server-call.ts';
+import { GrpcServerCall, peerName, type UnaryHandler } from './grpc-server-call.ts';
 import { GrpcServerStream, type StreamHandler } from './grpc-server-stream.ts';
 import { addStandardServices, isHealth, type StandardServices } from './grpc-standard-services.ts';
 import { toGrpcStatus } from './grpc-status.ts';
@@ -62,6 +62,15 @@ const ABORT_GRACE_MS = 200;
 
 type EndCall = (error: ProtocolError, detail: string) => void;
 type ConnectionInjector = ReturnType<Server['createConnectionInjector']>;
+
+/** What a unary call shares with those of health and reflection. */
+interface CallParts {
+  readonly intake: MessageIntake;
+  readonly sendQueue: SendQueue;
+  /** Checks the caller. A call that is refused or over meanwhile does not go on. */
+  open(headers: Metadata, onAdmitted: (admission: Admitted) => void): void;
+  close(): void;
+}
 
 export interface GrpcListenerEnv {
   readonly timers: Timers;
@@ -205,8 +214,10 @@ class GrpcListener implements Listener {
     return ({ path }, call) => {
       const limits = this.#options.limitsOf?.(path) ?? this.#options;
       const peer = peerName(call.getPeer());
-      if (!service.streams.has(path) && !this.#calls.serves(path))
-        return this.#unaryCall(call, peer, path, limits);
+      if (!service.streams.has(path) && !this.#calls.serves(path)) {
+        const [parts, unary] = [this.#partsOf(call, peer, path, limits), service.unary.get(path)];
+        return unary ? this.#unaryCall(call, peer, parts, unary) : this.#standardCall(call, parts);
+      }
       const end = (error: ProtocolError, detail: string): void =>
         stream.fail(rpcStatusOfError(error, detail));
       const { intake, unread } = this.#makeIntake(call, limits, end);
@@ -321,25 +332,79 @@ class GrpcListener implements Listener {
     }
   }
 
-  /**
-   * Handles a unary call, or a call of health or reflection. Streams of those end only when the
-   * client ends them, or when the listener closes.
-   */
   #unaryCall(
+    call: ServerInterceptingCallInterface,
+    peer: string,
+    { intake, sendQueue, open, close }: CallParts,
+    handler: UnaryHandler,
+  ): ServerInterceptingCall {
+    // Its request stays charged until it is answered.
+    intake.isAwaited = intake.isKept = true;
+    let slot = -1;
+    const served = new GrpcServerCall(call, sendQueue, {
+      reportUnexpected: this.#reportUnexpected,
+      onClosed: () => this.#open.remove(slot),
+    });
+    let context: CallContext;
+    const listener: ServerListener = {
+      onReceiveMetadata: (headers) =>
+        open(headers, (admission) => {
+          const { onBehalfOf, nodeId } = routingIn(headers);
+          const lowerReserve = (bytes: number): number => intake.lowerReserve(bytes);
+          const whenLeft = (left: () => void): void => sendQueue.whenLeft(left);
+          const { signal } = served;
+          context = { peer, signal, onBehalfOf, nodeId, admission, lowerReserve, whenLeft };
+          call.startRead();
+        }),
+      onReceiveMessage: (message) => served.onMessage(message),
+      onReceiveHalfClose: () => {
+        intake.isAwaited = false;
+        slot = this.#open.add(served);
+        void served.run(handler, context);
+      },
+      onCancel: () => {
+        close();
+        served.cancel();
+      },
+    };
+    return intercept(call, { start: (next) => next(listener) });
+  }
+
+  /** A call of health or reflection. Their streams end only with the client or the listener. */
+  #standardCall(
+    call: ServerInterceptingCallInterface,
+    { intake, sendQueue, open, close }: CallParts,
+  ): ServerInterceptingCall {
+    const listener: ServerListener = {
+      onReceiveMetadata: (headers, pass) => {
+        this.#standardCalls.add(call);
+        open(headers, () => pass(headers));
+      },
+      onReceiveMessage: (message, pass) => {
+        intake.taken();
+        pass(message);
+      },
+      onCancel: () => {
+        this.#standardCalls.delete(call);
+        close();
+      },
+    };
+    return chargedCall(call, sendQueue, { start: (next) => next(listener) });
+  }
+
+  #partsOf(
     call: ServerInterceptingCallInterface,
     peer: string,
     path: string,
     limits: CallLimits,
-  ): ServerInterceptingCall {
-    const handler = this.#service.unary.get(path);
-    let intakeSlot = -1;
+  ): CallParts {
+    let slot = -1;
     let isOver = false;
     const refuse = (status: RpcStatus): void =>
       call.sendStatus(toGrpcStatus(refusalOf(path, status)));
     const end = (error: ProtocolError, detail: string): void =>
       refuse(rpcStatusOfError(error, detail));
     const { intake, unread } = this.#makeIntake(call, limits, end);
-    intake.isAwaited = intake.isKept = handler !== undefined;
     const destroy = (): void => {
       sendQueue.close();
       dropCall(call, this.#timers);
@@ -347,60 +412,27 @@ class GrpcListener implements Listener {
     // The send queue ends a call only if its client does not read, and then no status would reach
     // it.
     const sendQueue = new SendQueue({ peer, fail: destroy, destroy }, this.#unsentOf(limits));
-    let slot = -1;
-    const served =
-      handler &&
-      new GrpcServerCall(call, sendQueue, {
-        reportUnexpected: this.#reportUnexpected,
-        onClosed: () => this.#open.remove(slot),
-      });
-    let context: CallContext;
-    const listener: ServerListener = {
-      // Not earlier, for the same reason as in `#interceptor`.
-      onReceiveMetadata: (headers, pass) => {
-        if (!served) this.#standardCalls.add(call);
-        intakeSlot = this.#intakes.add({ intake, end });
+    return {
+      intake,
+      sendQueue,
+      open: (headers, onAdmitted) => {
+        // Not earlier, for the same reason as in `#interceptor`.
+        slot = this.#intakes.add({ intake, end });
         intake.open();
         const begin = (admission: Admitted): void => {
           if (admission !== undefined) sendQueue.ownerOf = () => memoryOwnerOf(admission);
-          if (isOver) return;
-          if (!served) {
-            pass(headers);
-            return;
-          }
-          const { onBehalfOf, nodeId } = routingIn(headers);
-          const lowerReserve = (bytes: number): number => intake.lowerReserve(bytes);
-          const whenLeft = (left: () => void): void => sendQueue.whenLeft(left);
-          const { signal } = served;
-          context = { peer, signal, onBehalfOf, nodeId, admission, lowerReserve, whenLeft };
-          call.startRead();
+          if (!isOver) onAdmitted(admission);
         };
-        if (isHealth(path)) pass(headers);
+        if (isHealth(path)) begin(undefined);
         else this.#admit(call, peer, headers, unread, begin, refuse);
       },
-      onReceiveMessage: (message, pass) => {
-        // A request of our own services stays charged until it is answered.
-        if (served) return served.onMessage(message);
-        intake.taken();
-        pass(message);
-      },
-      onReceiveHalfClose: (pass) => {
-        intake.isAwaited = false;
-        if (!served) return pass();
-        slot = this.#open.add(served);
-        void served.run(handler, context);
-      },
-      onCancel: () => {
+      close: () => {
         isOver = true;
-        this.#standardCalls.delete(call);
-        this.#intakes.remove(intakeSlot);
+        this.#intakes.remove(slot);
         intake.close();
         sendQueue.close();
-        served?.cancel();
       },
     };
-    const responder: Responder = { start: (next) => next(listener) };
-    return served ? intercept(call, responder) : chargedCall(call, sendQueue, responder);
   }
 
   /** Not `addService`, which keeps a function of its own for each method. */

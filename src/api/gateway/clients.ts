@@ -1,5 +1,6 @@
 import type { Timer } from '../../base/env/ports.ts';
 import type { Caller } from '../../base/model/caller.ts';
+import { onBehalfOf } from '../../base/rpc/callers.ts';
 import type { Client } from '../../client/api/client.ts';
 import { partsOf } from '../../client/client.ts';
 import type { CallerClient, GatewayNode } from './call.ts';
@@ -15,10 +16,6 @@ interface Entry {
 /** A client's caches only grow, so new calls get a new client after this time. */
 const MAX_AGE_MS = 60_000;
 const MAX_CLIENTS = 1_000;
-
-/** Tells apart what `onBehalfOf` does, at a fraction of its cost. */
-const keyOf = ({ principal, clientId, host, isPolling, isRehearsal }: Caller): string =>
-  JSON.stringify([principal, clientId, host, isPolling, isRehearsal]);
 
 /** Calls of the same user, address and client id share a client, with its streams. */
 export class Clients {
@@ -36,7 +33,7 @@ export class Clients {
   }
 
   async use<T>(caller: Caller, work: (client: CallerClient) => Promise<T>): Promise<T> {
-    const key = keyOf(caller);
+    const key = onBehalfOf(caller);
     const entry = this.#current.get(key) ?? this.#add(key, caller);
     const release = this.#retain(entry);
     try {

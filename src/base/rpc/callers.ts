@@ -17,6 +17,8 @@ export const peerOf = ({ admission, peer }: CallContext): string =>
 /**
  * The value of `onBehalfOf` by which a node tells another whose request it passes on. A Kafka client
  * may give itself a name of 32 KB, which would not fit into the headers of a call.
+ *
+ * Nodes also hash this text to agree on a node for the caller, so it must not change.
  */
 export const onBehalfOf = ({
   principal,

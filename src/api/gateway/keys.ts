@@ -22,7 +22,7 @@ import {
   topicOf,
   writeLimits,
 } from './call.ts';
-import { USUAL_LIMIT } from './records.ts';
+import { largestAfter, sizeOf, USUAL_LIMIT } from './records.ts';
 import { SMALL_RESPONSE_BYTES } from './response-permit.ts';
 import { invalid, recreated } from './statuses.ts';
 import { hashOf, keyCursor } from './tokens.ts';
@@ -132,14 +132,12 @@ export async function readKey(
     await call.permit.take(page.announcedBytes);
     page = await keyed.page(key, { after, limit }, { signal, timeoutMs: TIMEOUT_MS });
   }
-  // A caller that appends after only a part of the events must meet a conflict.
-  const version = page.more ? page.records.at(-1)!.offset : (page.version ?? NO_VERSION);
-  const isDeleted = isTable && version === NO_VERSION && seen !== NO_VERSION;
+  const isDeleted = isTable && page.version === undefined && seen !== NO_VERSION;
   const found: Page['records'] = isDeleted
     ? [{ key: bytes, headers: [], offset: -1, timestampMs: 0 }]
     : page.records;
-  return {
-    records: found.map(
+  const records = fitting(
+    found.map(
       ({ value, headers, timestampMs, offset }): Record => ({
         key: bytes,
         value,
@@ -152,6 +150,12 @@ export async function readKey(
         jobId: 0,
       }),
     ),
+  );
+  // A caller that appends after only a part of the events must meet a conflict.
+  const hasMore = page.more || records.length < found.length;
+  const version = hasMore ? records.at(-1)!.offset : (page.version ?? NO_VERSION);
+  return {
+    records,
     cursor: keyCursor.write({
       topic: subject.topic,
       key: subject.key,
@@ -161,6 +165,17 @@ export async function readKey(
     version,
     erased: seen !== NO_VERSION && (page.erasedVersion ?? NO_VERSION) > seen,
   };
+}
+
+/** The leader ends a page with the record that fills it, however large that is. */
+function fitting(records: Record[]): Record[] {
+  let bytes = 0;
+  for (const [at, record] of records.entries()) {
+    const size = sizeOf(record);
+    if (size > largestAfter(bytes)) return records.slice(0, at);
+    bytes += size;
+  }
+  return records;
 }
 
 /** The version after which the read begins; undefined for the one that the key has now. */

@@ -20,7 +20,7 @@ import { type CallerSuspects, suspectsNodeOf } from './caller-suspects.ts';
 import { decodeLocks, encodeLocks, MAX_JOBS, settleLocks } from './job-locks.ts';
 import { type Ending, type MemberRequest, Moved, type Source } from './member.ts';
 import type { Subject } from './members.ts';
-import { RESPONSE_BYTES, sizeOf } from './records.ts';
+import { largestAfter, RESPONSE_BYTES, sizeOf } from './records.ts';
 import type { NeedsPermit, ResponsePermit } from './response-permit.ts';
 import { invalid } from './statuses.ts';
 
@@ -175,7 +175,7 @@ class QueueSource implements Source {
     const jobs: Record[] = [];
     const { node } = this.#call;
     while (this.#bytesInHand < RESPONSE_BYTES) {
-      const delivery = worker.begin();
+      const delivery = worker.begin(largestAfter(this.#bytesInHand));
       if (delivery === undefined) break;
       if (this.#isExpiredRequest(delivery)) {
         delivery.acknowledge(AcknowledgeType.accept, '', undefined, 'skipped');

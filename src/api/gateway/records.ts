@@ -13,9 +13,14 @@ import type { NeedsPermit, ResponsePermit } from './response-permit.ts';
 export const USUAL_LIMIT = 500;
 /** A response ends with the record that passes this size. gRPC's clients take 4 MiB by default. */
 export const RESPONSE_BYTES: number = 1024 * 1024;
-/** A larger batch or record begins a response, as it might not fit into those 4 MiB behind others. */
-const LARGE_BYTES = 2 * RESPONSE_BYTES;
 const NO_HEADERS: Record['headers'] = [];
+
+/**
+ * The largest record that may follow so many bytes in a response. A larger one might not fit
+ * into those 4 MiB, so it begins the next.
+ */
+export const largestAfter = (bytes: number): number =>
+  bytes === 0 ? Number.POSITIVE_INFINITY : 2 * RESPONSE_BYTES;
 
 /** At least what a record takes in a response. */
 export function sizeOf({ topic, key, value, headers }: Record): number {
@@ -38,10 +43,8 @@ export class RecordCache {
   #failure: Failure | undefined;
   /** The permit of the call that takes records. */
   #permit: ResponsePermit | undefined;
-  /** The next batch, while it waits for a permit or for the next response. */
+  /** The next batch, while it waits for a permit. */
   #next: FetchedBatch | undefined;
-  /** The response that is being made has records. */
-  #hasRecords = false;
   /** The memory that the last response and the rest of its batch keep. */
   #responseBytes = 0;
   /** The batch that is being read, after those that have ended within the last response. */
@@ -60,7 +63,7 @@ export class RecordCache {
 
   get heldBytes(): number {
     const { buffer } = this.#fetcher;
-    return buffer.bytes + (this.#next ? contentBytesOf(this.#next) : 0) + this.#responseBytes;
+    return buffer.bytes + (this.#next?.batch.sizeInBytes ?? 0) + this.#responseBytes;
   }
 
   /** The next records, or none until `changed`. An error is thrown after the records before it. */
@@ -106,7 +109,7 @@ export class RecordCache {
     const next = kept && kept.generation === kept.reader.generation ? kept : this.#source.take();
     if (next === undefined) return undefined;
     this.queue.learnSize(next);
-    if (!this.#permit!.tryTake(responseBytesOf(next)) || this.#mustWait(next)) {
+    if (!this.#permit!.tryTake(responseBytesOf(next))) {
       this.#next = next;
       return undefined;
     }
@@ -114,28 +117,19 @@ export class RecordCache {
     return next;
   }
 
-  #mustWait(next: FetchedBatch): boolean {
-    if (!this.#hasRecords) return false;
-    next.cursor ??= this.#decoder.cursorOf(next);
-    return contentBytesOf(next) > LARGE_BYTES;
-  }
-
   #pull(limit: number): Record[] {
     this.#puller ??= this.#begin();
     this.#opened = this.#opened.slice(-1);
     const records: Record[] = [];
     let bytes = 0;
-    this.#hasRecords = false;
     try {
       while (records.length < limit && bytes < RESPONSE_BYTES && this.#failure === undefined) {
-        // Only a schema makes a puller asynchronous.
-        const pulled = this.#puller.pull() as ConsumerRecord | undefined;
+        const pulled = this.#puller.pull(largestAfter(bytes));
         if (pulled === undefined) break;
-        const record = recordOf(pulled);
+        // Only a schema makes a puller asynchronous.
+        const record = recordOf(pulled as ConsumerRecord);
         records.push(record);
-        this.#hasRecords = true;
         bytes += sizeOf(record);
-        if ((this.#opened.at(-1)?.cursor?.nextBytes ?? 0) > LARGE_BYTES) break;
       }
     } catch (error) {
       this.#failure = { error };
@@ -150,9 +144,6 @@ export class RecordCache {
     return records;
   }
 }
-
-const contentBytesOf = (fetched: FetchedBatch): number =>
-  decompressedBytesOf(fetched) || fetched.batch.sizeInBytes;
 
 /** Nothing tells how large a compressed batch will be, so its permit grows afterwards. */
 const responseBytesOf = ({ batch }: FetchedBatch): number =>

@@ -19,6 +19,10 @@ export class Slots<T> {
     return slot;
   }
 
+  at(slot: number): T | undefined {
+    return this.#items[slot];
+  }
+
   /** Undefined if no item has that number. */
   remove(slot: number): T | undefined {
     const item = this.#items[slot];

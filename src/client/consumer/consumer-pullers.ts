@@ -89,11 +89,17 @@ export class RecordPuller<K, V> extends DecodingPuller<K, V, ConsumerRecord<K, V
   /** The records that are left of this visit. */
   #visitLeft = 0;
 
-  // Hot path: what only the end of a batch needs stays out, so that V8 inlines the rest.
-  pull(): Pulled<ConsumerRecord<K, V>> {
+  /**
+   * Hot path: what only the end of a batch needs stays out, so that V8 inlines the rest.
+   *
+   * @param maxBytes a larger record stays for the next call
+   */
+  pull(maxBytes?: number): Pulled<ConsumerRecord<K, V>> {
     if (--this.#visitLeft <= 0) this.endVisit();
     const current = this.#moveOn(this.current) ? this.current : this.#nextBatch();
     if (current === undefined) return undefined;
+    if (maxBytes !== undefined && current.cursor.recordBytes > maxBytes)
+      return void current.cursor.stepBack();
     const decoded = this.decoder.decode(current.cursor, current.reader);
     if (decoded instanceof Promise) return this.#whenDecoded(decoded, current);
     return this.#handOut(decoded, current);

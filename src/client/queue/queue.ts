@@ -94,7 +94,7 @@ export class Queue<
     const inScope = scopeRunner();
     const handle = (job: Job<unknown, unknown>, delivery: Delivery): unknown =>
       inScope(delivery, () => handler(job, new JobContext(delivery)));
-    await worker.forEach((delivery) => void this.#work(worker, delivery, handle, onError));
+    await worker.next((delivery) => void this.#work(worker, delivery, handle, onError));
     await left(worker);
   }
 

@@ -1,4 +1,5 @@
 import type { Random } from '../../base/env/ports.ts';
+import { SerialMap } from '../../base/model/serial-map.ts';
 import {
   ACCEPTED,
   MAX_CAPACITY,
@@ -59,7 +60,7 @@ export class WorkStream extends BrokerStream<WorkRequest, WorkResponse> implemen
   lastServed = 0;
   hasReturnedJob = false;
   readonly #owner: StreamOwner;
-  readonly #deliveries = new Map<number, Delivery>();
+  readonly #deliveries = new SerialMap<Delivery>();
   readonly #unsent: Acknowledgement[] = [];
   /** The unsent ones in their short form. Undefined until a run shows that the broker reads it. */
   #accepted: number[] | undefined;
@@ -150,7 +151,7 @@ export class WorkStream extends BrokerStream<WorkRequest, WorkResponse> implemen
   }
 
   giveUp(delivery: Delivery): void {
-    this.#deliveries.delete(delivery.id);
+    this.#deliveries.remove(delivery.id);
     if (delivery.isHeld) this.acknowledge(delivery.id, RELEASE);
   }
 
@@ -171,10 +172,7 @@ export class WorkStream extends BrokerStream<WorkRequest, WorkResponse> implemen
     for (const delivery of arrived) this.#deliveries.set(delivery.id, delivery);
     this.held += arrived.length;
     if (reclaims.length > 0) this.#reclaim(reclaims);
-    for (const id of confirmed) {
-      this.#deliveries.get(id)?.confirmed();
-      this.#deliveries.delete(id);
-    }
+    for (const id of confirmed) this.#deliveries.remove(id)?.confirmed();
     // A worker that closes waits for this, and asks for no jobs.
     if (confirmed.length > 0 && !this.hasJobs && this.#capacity === 0) owner.onChange();
     if (arrived.length > 0) owner.onJobs(arrived);
@@ -198,7 +196,7 @@ export class WorkStream extends BrokerStream<WorkRequest, WorkResponse> implemen
   /** The broker gives the jobs of a stream that was abandoned to others. */
   protected override onClose(error: VarveError, isAbandoned: boolean): void {
     this.#isOpen = false;
-    const left = this.#remove([...this.#deliveries.keys()]);
+    const left = this.#remove(Array.from(this.deliveries, ({ id }) => id));
     // The broker says so when the worker was silent for too long.
     const isLost = isAbandoned || error.code === 'REQUEST_TIMED_OUT';
     if (left.length > 0) this.#owner[isLost ? 'onLost' : 'onOrphans'](left, error.message);
@@ -262,9 +260,8 @@ export class WorkStream extends BrokerStream<WorkRequest, WorkResponse> implemen
   }
 
   #remove(ids: readonly number[]): Delivery[] {
-    const removed = ids.flatMap((id) => this.#deliveries.get(id) ?? []);
+    const removed = ids.flatMap((id) => this.#deliveries.remove(id) ?? []);
     for (const delivery of removed) {
-      this.#deliveries.delete(delivery.id);
       if (delivery.isHeld) this.held--;
       delivery.holder = undefined;
     }

@@ -1,5 +1,6 @@
 import { currentScopes } from '../../base/env/async-scopes.ts';
 import type { SkipCondition, Timer } from '../../base/env/ports.ts';
+import { Slots } from '../../base/model/slots.ts';
 import { AcknowledgeType } from '../../base/rpc/generated/varve/v1/queue.codec.ts';
 import { closedError, VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
@@ -47,7 +48,7 @@ export class Worker {
   readonly #leaders: LeaderStreams;
   readonly #prefetch: Prefetch;
   readonly #arrived = new Fifo<Delivery>();
-  readonly #running = new Set<Delivery>();
+  readonly #running = new Slots<Delivery>();
   readonly #closed = Promise.withResolvers<void>();
   readonly #onError: WorkLimits['onError'];
   readonly #suspects: Suspects;
@@ -97,43 +98,40 @@ export class Worker {
   /**
    * The next job that may begin, which counts as running until `finish`. Undefined once the worker
    * closes.
+   *
+   * @param work gets all jobs instead, which saves a promise for each
    */
-  async next(): Promise<Delivery | undefined> {
+  async next(work?: (delivery: Delivery) => void): Promise<Delivery | undefined> {
     while (this.#state === 'working') {
-      const wait = this.#wait();
+      const wait = this.#mayBegin ? this.#deps.yielder.pause() : this.changed();
       const delivery = wait === undefined ? this.begin() : await wait;
-      if (delivery !== undefined) return delivery;
+      if (delivery === undefined) continue;
+      if (work === undefined) return delivery;
+      work(delivery);
     }
     return undefined;
   }
 
-  /** Like a loop over `next`, without a promise for each job. */
-  async forEach(work: (delivery: Delivery) => void): Promise<void> {
-    while (this.#state === 'working') {
-      const wait = this.#wait();
-      const delivery = wait === undefined ? this.begin() : await wait;
-      if (delivery !== undefined) work(delivery);
-    }
-  }
-
-  /** Like `next`, but undefined if no job may begin now. */
-  begin(): Delivery | undefined {
+  /** Like `next`, but undefined if no job may begin now, or if the next one is too large. */
+  begin(maxBytes?: number): Delivery | undefined {
     while (this.#mayBegin) {
+      if (maxBytes !== undefined && this.#arrived.peek()!.contentBytes > maxBytes) break;
       const delivery = this.#arrived.shift()!;
       if (!delivery.isHeld) continue;
       // A job that goes back does not count as served.
       delivery.holder?.began(++this.#startedJobs);
       delivery.hasBegun = true;
       delivery.beganMs = this.#deps.env.clock.monotonicMs();
-      this.#running.add(delivery);
+      delivery.slot = this.#running.add(delivery);
       this.#prefetch.began();
       return delivery;
     }
     return undefined;
   }
 
-  #wait(): Promise<void> | undefined {
-    return this.#mayBegin ? this.#deps.yielder.pause() : this.changed();
+  /** Whether it runs in this worker. `close` also meets the jobs of others. */
+  #runs(delivery: Delivery): boolean {
+    return this.#running.at(delivery.slot) === delivery;
   }
 
   get #mayBegin(): boolean {
@@ -154,7 +152,8 @@ export class Worker {
 
   /** Sends an outcome, unless the job has one. Only the first call for a job counts. */
   finish(delivery: Delivery, type: number, reason?: unknown): void {
-    if (!this.#running.delete(delivery)) return;
+    if (!this.#runs(delivery)) return;
+    this.#running.remove(delivery.slot);
     delivery.isOver = true;
     delivery.acknowledge(type, reason);
     this.#prefetch.finished(this.#running.size + this.#arrived.size === 0);
@@ -301,7 +300,7 @@ export class Worker {
   #endOverdue(): void {
     const overdueMs = this.#deps.env.clock.monotonicMs() - this.#timeoutMs;
     for (const delivery of this.#running) {
-      if (delivery.beganMs > overdueMs) return;
+      if (delivery.beganMs > overdueMs) continue;
       const message = `${delivery.name} was not finished within ${this.#timeoutMs} ms`;
       const error = new VarveError('REQUEST_TIMED_OUT', message);
       delivery.acknowledge(AcknowledgeType.retry, message);
@@ -321,7 +320,7 @@ export class Worker {
 
   /** A job that has no outcome yet goes to another worker. */
   #abort(delivery: Delivery): void {
-    if (!this.#running.has(delivery)) return;
+    if (!this.#runs(delivery)) return;
     const { isHeld, crash } = delivery;
     if (crash !== undefined) {
       const reason = `the worker has closed after an uncaught error: ${errorText(crash.error)}`;

@@ -61,6 +61,7 @@ export class RecordCursor {
   /** The time of all records if the batch has an append time. */
   readonly #maxTimestamp: number;
   #recordsLeft: number;
+  #recordStart = 0;
   #offsetDelta = -1;
   #timestamp = -1;
   #keyStart = 0;
@@ -102,6 +103,7 @@ export class RecordCursor {
       throw new CorruptError(`${reader.remaining} bytes follow the last record of a batch`);
     }
     this.#recordsLeft--;
+    this.#recordStart = reader.position;
     if (!this.#readUsual()) this.#readAny();
     return true;
   }
@@ -198,16 +200,21 @@ export class RecordCursor {
     return this.#reader.position;
   }
 
-  /** The size that the next record claims; 0 if there is none. Only `advance` checks it. */
-  get nextBytes(): number {
-    const { bytes, position } = this.#reader;
-    let zigZagged = 0;
-    for (let at = position, scale = 1; at < this.#limit; scale *= 0x80) {
-      const byte = bytes[at++]!;
-      zigZagged += (byte & 0x7f) * scale;
-      if (byte < 0x80) break;
-    }
-    return zigZagged / 2;
+  /** Where the current record begins, like `position`. */
+  get recordStart(): number {
+    return this.#recordStart;
+  }
+
+  /** The stored size of the current record. */
+  get recordBytes(): number {
+    return this.#reader.position - this.#recordStart;
+  }
+
+  /** Undoes the last `advance`, so that the next one comes to the same record. */
+  stepBack(): void {
+    this.#reader.moveTo(this.#recordStart);
+    this.#recordsLeft++;
+    this.#offsetDelta--;
   }
 
   /** A view of the records between two positions. */

@@ -1,4 +1,4 @@
-import { runInScope } from '../../../base/env/async-scopes.ts';
+import { scopeRunner } from '../../../base/env/async-scopes.ts';
 import type { Timer } from '../../../base/env/ports.ts';
 import { partitionName } from '../../../base/model/ids.ts';
 import { Slots } from '../../../base/model/slots.ts';
@@ -35,6 +35,7 @@ export class HandlerPool {
   readonly #settings: RunSettings;
   readonly #handler: Handler<AnyRecord>;
   readonly #deps: HandlerPoolDeps;
+  readonly #inScope = scopeRunner();
   readonly #mayWarn: (key?: string) => boolean;
 
   constructor(settings: RunSettings, handler: Handler<AnyRecord>, deps: HandlerPoolDeps) {
@@ -56,7 +57,7 @@ export class HandlerPool {
     try {
       const isUsed = call.attempt > 1 && call.item.source !== undefined;
       const record = isUsed ? await this.#deps.readAgain(call.item) : call.record;
-      await runInScope(call, () => this.#handler(record, new CallContext(call)));
+      await this.#inScope(call, () => this.#handler(record, new CallContext(call)));
       // A handler may obey its signal by returning.
       if (call.isAborted) throw call.controller.signal.reason;
       stopTimer?.();
@@ -109,7 +110,7 @@ export class HandlerPool {
     try {
       const record = await this.#deps.readAgain(item);
       if (call.isOver || call.isGivenUp) return 'unfinished';
-      const choice = await runInScope(call, () => onError(error, record, { attempt }));
+      const choice = await this.#inScope(call, () => onError(error, record, { attempt }));
       if (choice !== 'retry' && choice !== 'skip')
         throw typeof choice === 'string' ? wrongChoice(choice, error) : error;
       call.held.cancelBegin(item.offset);

@@ -72,11 +72,12 @@ export class NewJobs {
   takeRun(most: number, maxBytes: number): Run | undefined {
     if (this.reach() !== NO_KEY) return undefined;
     const walk = this.#walk!;
-    const { batch, recordStart: start } = walk;
+    const { batch } = walk;
     const cursor = walk.cursor!;
+    const start = cursor.recordStart;
     const jobs: Job[] = [];
     let end = start;
-    while (walk.cursor === cursor && walk.recordStart === end) {
+    while (walk.cursor === cursor && cursor.recordStart === end) {
       if (cursor.headerCount > MAX_HEADERS) break;
       const job = this.#parts.jobs.begin(cursor.offset);
       job.timestampMs = cursor.timestamp;

@@ -26,8 +26,6 @@ export class RecordWalk {
   readonly bytes: number;
   /** That of the current record. */
   batch: BatchView | undefined;
-  /** The position at which the current record begins in its cursor. */
-  recordStart = 0;
   readonly #batches: readonly Uint8Array[];
   readonly #unread: Iterator<BatchView, undefined>;
   #cursor: RecordCursor | undefined;
@@ -81,7 +79,6 @@ export class RecordWalk {
   seek(from: number, room?: { readonly batchBytes: number }): RecordCursor | undefined {
     try {
       while (!this.#isAtRecord || this.#cursor!.offset < from) {
-        this.recordStart = this.#cursor?.position ?? 0;
         this.#isAtRecord = this.#cursor?.advance() ?? false;
         if (this.#isAtRecord) continue;
         this.#cursor = cursorOf(this.#slices.pop());

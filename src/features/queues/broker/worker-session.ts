@@ -1,4 +1,5 @@
 import { ApiError, Errors } from '../../../base/model/errors.ts';
+import { SerialMap } from '../../../base/model/serial-map.ts';
 import {
   ACCEPTED,
   MAX_CAPACITY,
@@ -64,7 +65,7 @@ export class WorkerSession implements Worker {
   isClosed = false;
   readonly #sink: WorkerSink;
   readonly #host: WorkerHost;
-  readonly #held = new Map<number, Delivery>();
+  #held = new SerialMap<Delivery>();
   readonly #unconfirmed = new Set<Unconfirmed>();
   /** Those of the request that it is reading. */
   readonly #latest = new Map<QueuePartition, Unconfirmed>();
@@ -240,7 +241,7 @@ export class WorkerSession implements Worker {
 
   /** This broker no longer leads the partition. */
   forget(ended: QueuePartition): void {
-    for (const [id, delivery] of this.#held) {
+    for (const [id, delivery] of this.#held.entries()) {
       if (delivery.partition !== ended) continue;
       this.#unhold(id, delivery);
       this.#lost.push(id);
@@ -323,7 +324,7 @@ export class WorkerSession implements Worker {
     // A stream without capacity is only there to report outcomes. Two streams that both yielded
     // could take a job from each other for ever.
     if (this.#capacity === 0) return;
-    for (const [id, delivery] of this.#held) {
+    for (const [id, delivery] of this.#held.entries()) {
       const { partition, job } = delivery;
       if (job.lockId === 0 || !lockIds.has(job.lockId)) continue;
       this.#unhold(id, delivery);
@@ -409,7 +410,7 @@ export class WorkerSession implements Worker {
   }
 
   #unhold(id: number, { job }: Delivery): void {
-    this.#held.delete(id);
+    this.#held.remove(id);
     if (isSuspect(job) && --this.#suspects === 0) this.#maxSuspects = Number.POSITIVE_INFINITY;
   }
 
@@ -417,7 +418,7 @@ export class WorkerSession implements Worker {
     const held = [...this.#held.values()];
     this.#capacity = 0;
     this.#claims = [];
-    this.#held.clear();
+    this.#held = new SerialMap();
     for (const [partition, own] of Map.groupBy(held, ({ partition }) => partition)) {
       const end = (job: Job): void =>
         loss === undefined ? partition.release(job) : partition.lose(job, loss, held.length);

@@ -134,3 +134,50 @@ test('a quick caller that turns slow is warned once, and gets through', async ()
     [expect.stringContaining('lease has run out')],
   ]);
 });
+
+test('a large record also begins a response when records of other times lie before it', async () => {
+  const { root, run, drain } = await gatewayWorld(1, {
+    nodes: 1,
+    settings: { 'message.max.bytes': '5000000' },
+  });
+  const timestampMs = 1_700_000_000_000;
+  const record = (bytes, lateMs = 0) => ({
+    topic: 't',
+    value: Buffer.alloc(bytes),
+    timestampMs: timestampMs + lateMs,
+  });
+  const records = [...Array(3_000).fill(record(200)), record(1, -1), record(3_800_000), record(2)];
+  await run(root.producer({ batchBytes: 4_900_000 }).sendBatch(records));
+  const { values } = await drain('read', { fromTimestampMs: timestampMs });
+  expect(values.map(({ length }) => length).slice(2_999)).toEqual([200, 3_800_000, 2]);
+});
+
+test('nor do the earlier events of its key', async () => {
+  const { root, admin, run, ask } = await gatewayWorld(1, {
+    nodes: 1,
+    settings: { 'message.max.bytes': '5000000' },
+  });
+  await run(admin.createTopic({ name: 's', configs: { 'key.index': 'events' } }));
+  for (const bytes of [900_000, 3_500_000])
+    await run(root.eventStore('s').append('k', [Buffer.alloc(bytes)], { expected: 'any' }));
+  const request = { topic: 's', key: Buffer.from('k') };
+  const first = await ask('read', request);
+  const second = await ask('read', { ...request, cursor: first.cursor });
+  expect([first, second]).toMatchObject([
+    { version: 0, records: [{ offset: 0 }] },
+    { version: 1, records: [{ offset: 1 }] },
+  ]);
+});
+
+test('small jobs do not push a large one past those 4 MiB', async () => {
+  const { root, admin, run, drain } = await gatewayWorld(1, {
+    nodes: 1,
+    settings: { 'message.max.bytes': '5000000' },
+  });
+  await run(admin.createQueue('q', { topics: ['t'] }));
+  const sizes = [...Array(8).fill(100_000), 3_800_000, 2];
+  const producer = root.producer({ batchBytes: 4_900_000 });
+  await run(producer.sendBatch(sizes.map((bytes) => ({ topic: 't', value: Buffer.alloc(bytes) }))));
+  const { values } = await drain('take', { limit: 100 });
+  expect(values.map(({ length }) => length)).toEqual(sizes);
+});

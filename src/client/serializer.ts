@@ -106,16 +106,17 @@ export function encoderOf(serialization: Serialization, what: string): Encoder {
   }
   if (serialization === 'json' || isPlainJson(serialization))
     return (value) => encodeUtf8(jsonText(value, what));
-  if (isSerializer(serialization)) return (value) => serialization.serialize(value);
+  if (isSerializer(serialization)) return (value) => serialization.serialize(unfreed(value, what));
   const textOf = schemaEncoder(schemaOf(serialization, what), Object(serialization)[STORE], what);
   return (value) => encodeUtf8(textOf(value));
 }
 
 /** A value that was lent and is freed looks empty, and would be stored so. */
-function unfreed(bytes: Uint8Array, what: string): Uint8Array {
-  if (bytes.length > 0 || !(bytes.buffer as ArrayBuffer).detached) return bytes;
+export function unfreed<T>(given: T, what: string): T {
+  const isEmpty = given instanceof Uint8Array && given.length === 0;
+  if (!isEmpty || !(given.buffer as ArrayBuffer).detached) return given;
   throw failure(
-    `the bytes of the ${what} are freed; with \`lendValues\`, copy a value that you keep`,
+    `the bytes of the ${what} are freed; with \`lendValues\`, copy a value at once if you keep it`,
   );
 }
 

@@ -7,7 +7,13 @@ import { argumentError, VarveError } from '../errors.ts';
 import { handled, isPromise } from '../is-promise.ts';
 import { onlyKnown, partitionIndex, wholeNumber } from '../options.ts';
 import { originOf } from '../record-origin.ts';
-import { type Encoder, encoderOf, promisedBytes, serializationError } from '../serializer.ts';
+import {
+  type Encoder,
+  encoderOf,
+  promisedBytes,
+  serializationError,
+  unfreed,
+} from '../serializer.ts';
 import { TurnClock } from '../turn-clock.ts';
 import { ProducerBatch } from './producer-batch.ts';
 import type { RecordCopies } from './record-copies.ts';
@@ -183,7 +189,7 @@ export function headersOf(
 }
 
 function headerOf(key: unknown, value: unknown): RecordHeader {
-  const bytes = typeof value === 'string' ? Buffer.from(value, 'utf8') : value;
+  const bytes = typeof value === 'string' ? Buffer.from(value, 'utf8') : unfreed(value, 'header');
   const isRight = typeof key === 'string' && (bytes === null || bytes instanceof Uint8Array);
   if (isRight) return { key, value: bytes };
   throw argumentError(

@@ -204,6 +204,11 @@ test('a freed value is refused, and not stored as an empty one', async () => {
   await expect(run(client.producer().send({ topic: 't', value }))).rejects.toThrow(
     'the bytes of the value are freed',
   );
+  const inHeader = client.producer().send({ topic: 't', value: null, headers: { value } });
+  await expect(run(inHeader)).rejects.toThrow('the bytes of the header are freed');
+  const same = { serialize: (bytes) => bytes, deserialize: (bytes) => bytes };
+  const passedThrough = client.producer({ value: same }).send({ topic: 't', value });
+  await expect(run(passedThrough)).rejects.toThrow('the bytes of the value are freed');
 });
 
 test('readers that keep values refuse `lendValues`, and all refuse what is no flag', async () => {

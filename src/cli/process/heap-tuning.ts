@@ -10,9 +10,9 @@ const MAX_HEADROOM_BYTES = 500e6;
 /** A larger heap takes too long to collect it often. */
 const SMALL_HEAP_BYTES = 120e6;
 const EVERY_MS = 1000;
-/** A process is busy for this many looks after its buffers have grown by so much in one. */
+/** A process is busy for so many looks after its buffers or old objects grew by so much in one. */
 const BUSY_LOOKS = 10;
-const BUSY_BUFFER_BYTES = 3e6;
+const BUSY_GROWTH_BYTES = 3e6;
 /** A process has no more before it moves records. */
 const START_BUFFER_BYTES = 8e6;
 /** A full collection that follows the last within this many looks comes too soon. */
@@ -48,13 +48,15 @@ export interface HeapGrowth {
  */
 export function heapPolicy(): (look: HeapLook, limitBytes?: number) => HeapGrowth {
   let lastBufferBytes = START_BUFFER_BYTES;
+  let lastOldBytes = Number.POSITIVE_INFINITY;
   let busyLooksLeft = 0;
   let soonLooksLeft = 0;
   return (look, limitBytes = Infinity) => {
     const { oldBytes, youngBytes, bufferBytes, youngCollections, fullCollections } = look;
-    const hasGrown = bufferBytes - lastBufferBytes > BUSY_BUFFER_BYTES;
-    lastBufferBytes = bufferBytes;
-    busyLooksLeft = hasGrown ? BUSY_LOOKS : busyLooksLeft - 1;
+    // Many small calls move few bytes, but their streams outlive the young generation.
+    const growth = Math.max(bufferBytes - lastBufferBytes, oldBytes - lastOldBytes);
+    [lastBufferBytes, lastOldBytes] = [bufferBytes, oldBytes];
+    busyLooksLeft = growth > BUSY_GROWTH_BYTES ? BUSY_LOOKS : busyLooksLeft - 1;
     soonLooksLeft = fullCollections > 0 ? SOON_LOOKS : soonLooksLeft - 1;
     const isBusy = busyLooksLeft > 0;
     const needsHeadroom = isBusy && soonLooksLeft > 0;

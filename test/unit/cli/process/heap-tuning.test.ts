@@ -67,6 +67,14 @@ test('a process is busy while its buffers rise and fall, and quiet ten looks lat
   expect(busy(...Array(10).fill(90))).toEqual([...Array(9).fill(true), false]);
 });
 
+test('a process is also busy while only its old objects grow', () => {
+  const look = watched();
+  const factors = [50, 52, 54, 60, 45].map(
+    (oldMb) => look(5, { oldBytes: oldMb * 1e6, fullCollections: 1 }).bufferFactor,
+  );
+  expect(factors).toEqual([1.1, 1.1, 1.1, 2, 2]);
+});
+
 test('V8 knows the flags, and a look counts each collection once', () => {
   const program = `
     import { setFlagsFromString } from 'node:v8';

@@ -103,14 +103,16 @@ test('health names a node that alone refuses its peers, whichever node is asked'
   // Its peers accept its certificate, so only its own handshakes tell what is wrong.
   await cluster.reload(1);
   for (const id of [2, 1]) {
-    const problems = async () => {
+    let problems = [];
+    const kinds = async () => {
       await using client = await connect({ brokers: [cluster.node(id).address], logger });
-      return (await client.admin().checkHealth()).problems;
+      ({ problems } = await client.admin().checkHealth());
+      return problems.map(({ kind }) => kind);
     };
     await expect
-      .poll(async () => (await problems()).map(({ kind }) => kind), { timeout: 30_000 })
+      .poll(kinds, { timeout: 30_000 })
       .toEqual(['handshake-failed', 'no-voter-to-spare', 'broker-down']);
-    expect((await problems()).filter(({ nextStep }) => /\bstart\b/.test(nextStep))).toEqual([]);
+    expect(problems.filter(({ nextStep }) => /\bstart\b/.test(nextStep))).toEqual([]);
   }
 });
 
@@ -134,7 +136,7 @@ test('a node that removes a CA stops following the leaders that have certificate
   await cluster.reload(1);
   await send('sent-after');
   const storedIn = (value: string) =>
-    cluster.shell(`grep -rl ${value} ${cluster.dataDir(1)} | grep -o 't-[0-9]' | sort -u`);
+    cluster.shell(`cd ${cluster.dataDir(1)} && grep -rl ${value} . | grep -o 't-[0-9]' | sort -u`);
   const { partitions } = await client.admin().describeTopic('t');
   const followed = partitions.filter(({ replicaIds }) => replicaIds[0] !== 1);
   await cluster.node(1).stop();

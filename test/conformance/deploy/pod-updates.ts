@@ -53,10 +53,14 @@ async function install({ run }: ControlPlane, name: string, ...chart: readonly s
     const found = await run('kubectl', 'get', 'pods', '-l', labels, '-o', images);
     return found.split(' ').map((image) => image.split(':')[1]!);
   };
+  const setStatus = (object: string, status: object) =>
+    run('kubectl', 'patch', object, '--subresource=status', '-p', JSON.stringify({ status }));
   const setReady = async (pod: number, isReady: boolean): Promise<void> => {
+    // A pod without a machine is replaced at once, so the budget can miss that the evicted one has
+    // gone. It would then count the new one as down for two minutes.
+    await setStatus(`pdb/${name}`, { disruptedPods: { [`${name}-${pod}`]: null } });
     const conditions = [{ type: 'Ready', status: isReady ? 'True' : 'False' }];
-    const patch = JSON.stringify({ status: { phase: 'Running', conditions } });
-    await run('kubectl', 'patch', 'pod', `${name}-${pod}`, '--subresource=status', '-p', patch);
+    await setStatus(`pod/${name}-${pod}`, { phase: 'Running', conditions });
   };
   const become = (...wanted: readonly string[]) =>
     until(`the pods are ${wanted.join(' or ')}`, async () => wanted.includes(`${await tags()}`));

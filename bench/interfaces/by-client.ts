@@ -13,16 +13,35 @@ import {
   EVENTS_OF_A_KEY,
   inCalls,
   inNewQueue,
+  keyedLine,
   manyAtATime,
   oneAtATime,
   type Pass,
   runProgram,
   type Scene,
   type Works,
+  writeLines,
 } from './work.ts';
 
 export const byClient: Works<'varve'> = {
   send: (scene) => sendAll(scene, scene.items),
+  'send-lines'(scene) {
+    const { clientFile, grpc, topic, items } = scene;
+    const source = `
+      import { readFileSync } from 'node:fs';
+      import { connect } from ${JSON.stringify(pathToFileURL(clientFile))};
+      const client = await connect({ brokers: ['${grpc}'] });
+      const producer = client.producer({ key: 'string', value: 'string' });
+      const file = ${JSON.stringify(writeLines(scene, items.map(keyedLine)))};
+      const records = readFileSync(file, 'utf8').trimEnd().split('\\n').map((line) => {
+        const at = line.indexOf('|');
+        return { topic: '${topic}', key: line.slice(0, at), value: line.slice(at + 1) };
+      });
+      for (let at = 0; at < records.length; at += 2000)
+        await producer.sendBatch(records.slice(at, at + 2000));
+      await client.close();`;
+    return () => runProgram(source).then(() => items.length);
+  },
   'send-headers': (scene) => sendAll(scene, withHeaders(scene.items)),
   'send-padded': (scene) => sendAll(scene, padded(scene.items)),
   'send-each': (scene) => sendSingly(scene, manyAtATime),

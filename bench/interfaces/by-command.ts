@@ -1,9 +1,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync, writeFileSync } from 'node:fs';
+import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Item } from './inputs.ts';
-import type { Pass, Scene, Works } from './work.ts';
+import { keyedLine, type Pass, type Scene, type Works, writeLines } from './work.ts';
 
 /** Each pass is one run of the command, with its start. */
 export const byCommand: Works<'varve-command'> = {
@@ -25,7 +25,6 @@ export const byCommand: Works<'varve-command'> = {
     consume(scene, '--group', group, '--max-records', `${scene.items.length}`),
 };
 
-const keyedLine = ({ key, value }: Item): string => `${key}|${value}`;
 const jsonLine = ({ key, json }: Item): string => JSON.stringify({ key, value: json });
 
 function produce(
@@ -34,8 +33,7 @@ function produce(
   lineOf: (item: Item) => string,
   ...args: string[]
 ): Pass {
-  const file = join(scene.folder, 'input');
-  writeFileSync(file, items.map((item) => `${lineOf(item)}\n`).join(''));
+  const file = writeLines(scene, items.map(lineOf));
   return async () => {
     await run(scene, 'produce', '--file', file, ...args);
     return items.length;

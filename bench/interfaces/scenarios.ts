@@ -21,6 +21,7 @@ const ALL = [CLIENT, COMMAND, GRPC, HTTP, KAFKA] as const;
 /** What is done, what counts as one operation, and the interfaces that can do it. */
 const WORKS = {
   send: ['send 500 records in a call', 'record', ALL],
+  'send-lines': ['run a script that sends the keyed lines of a file', 'record', [CLIENT]],
   'send-json': ['send lines of JSON with key and value', 'record', [COMMAND]],
   'send-headers': ['send with 20 headers', 'record', [CLIENT]],
   'send-padded': ['send with the bytes of those headers in the value', 'record', [CLIENT]],

@@ -1,4 +1,6 @@
 import { execFile } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Client } from '../../src/client/main.ts';
 import type { Item } from './inputs.ts';
@@ -81,7 +83,16 @@ export function demand(what: string, actual: number, expected: number): void {
   if (actual !== expected) throw new Error(`expected ${expected} ${what}, but got ${actual}`);
 }
 
-/** Runs a program that sends one record. It is JavaScript, as stripping types would add to a start. */
+export const keyedLine = ({ key, value }: Item): string => `${key}|${value}`;
+
+/** Returns the path of the file. */
+export function writeLines({ folder }: Scene, lines: readonly string[]): string {
+  const file = join(folder, 'input');
+  writeFileSync(file, `${lines.join('\n')}\n`);
+  return file;
+}
+
+/** Runs a program, which counts as one operation. It is JavaScript, as stripping types would add to a start. */
 export async function runProgram(source: string): Promise<number> {
   await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', source], {
     cwd: import.meta.dirname,

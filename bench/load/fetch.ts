@@ -40,11 +40,18 @@ export async function fetch(job: LoadJob): Promise<FetchResult> {
 
 async function readAll(
   client: Client,
-  { by, recordBytes, lendValues = false }: LoadJob,
+  { by, recordBytes, lendValues }: LoadJob,
   counts: { records: number; touched: number },
   isOver: () => boolean,
 ): Promise<void> {
-  await using consumer = client.consumer({ topics: [TOPIC], until: 'end', lendValues });
+  // The client of `--compare` may be one that refuses the option.
+  const lending = lendValues && { lendValues };
+  await using consumer = client.consumer({
+    topics: [TOPIC],
+    from: 'earliest',
+    until: 'end',
+    ...lending,
+  });
   if (by === 'batch') {
     for await (const { records } of consumer.batches()) {
       counts.records += records.length;

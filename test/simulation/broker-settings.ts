@@ -15,7 +15,7 @@ export const drawBrokerSettings = (random: SimulatedRandom): Map<string, string>
     ['log.retention.check.interval.ms', random.pick(['40', '150', '600'])],
     ['log.marks.interval.ms', random.pick(['5', '30', '200', '1000'])],
     ['log.tail.cache.bytes', random.pick(['0', '4096', '67108864'])],
-    ['log.open.segments.max', random.pick(['1', '2', '128'])],
+    ['log.open.segments.max', random.pick(['0', '2', '128'])],
     ['log.open.writers.max', random.pick(['1', '3', '2048'])],
     ['log.journal.commit.max.bytes', random.pick(['131072', '131072', '400', '0'])],
     ['log.journal.bytes', random.pick(['2000', '20000', '67108864'])],

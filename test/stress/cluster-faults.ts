@@ -24,7 +24,7 @@ const FULL_LOAD_MS = 10_000;
  * The default cache of open segments takes hours to fill at this load, and until then it looks like
  * a leak.
  */
-const SMALL_CACHE = { VARVE_LOG_OPEN_SEGMENTS_MAX: '32' };
+const SMALL_CACHE = { VARVE_LOG_OPEN_SEGMENTS_MAX: '0', VARVE_LOG_OPEN_WRITERS_MAX: '32' };
 
 /** The load on a cluster, for those who have to lower it. */
 export interface Load {

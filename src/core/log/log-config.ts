@@ -91,8 +91,8 @@ export const logSettings: SettingGroup<LogConfig> = {
   openSegmentsMax: setting.int({
     key: 'log.open.segments.max',
     default: 128,
-    min: 1,
-    doc: 'How many segments are kept open for reading, each with a file handle and its indexes.',
+    min: 0,
+    doc: 'How many segments are kept open for reading, each with a file handle and its indexes. One more is kept for each partition, up to log.open.writers.max.',
   }),
   openWritersMax: setting.int({
     key: 'log.open.writers.max',

@@ -235,7 +235,12 @@ export class LogDirectory {
       ),
       writeBehind: new WriteBehind(timers),
       readers: new SegmentReaders(
-        { limit: config.openSegmentsMax, pool: ports.budget.offHeap },
+        {
+          // A reader goes round its partitions. With fewer segments open, each of its reads would
+          // open a file and load the indexes.
+          limit: () => config.openSegmentsMax + Math.min(this.#logs.size, config.openWritersMax),
+          pool: ports.budget.offHeap,
+        },
         files,
         reporter,
       ),

@@ -12,13 +12,13 @@ export function openFileLimit(limits: string): number | undefined {
 }
 
 /**
- * How many partitions may keep a file open for writing. Half of the process's handles are left for
- * connections.
+ * How many partitions may keep a file open for writing, and one for reading. Half of the process's
+ * handles are left for connections.
  */
 export function writersWithin(
   limit: number,
   wanted: { readonly openWritersMax: number; readonly openSegmentsMax: number },
 ): number {
   const free = limit - wanted.openSegmentsMax - OTHER_FILES;
-  return Math.min(wanted.openWritersMax, Math.max(FEWEST_WRITERS, Math.floor(free / 2)));
+  return Math.min(wanted.openWritersMax, Math.max(FEWEST_WRITERS, Math.floor(free / 4)));
 }

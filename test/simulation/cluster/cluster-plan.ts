@@ -135,7 +135,7 @@ function drawShape(random: SimulatedRandom): ClusterShape {
       'log.retention.check.interval.ms': random.pick(['300', '1500']),
       'log.marks.interval.ms': random.pick(['50', '500', '3000']),
       'log.tail.cache.bytes': random.pick(['0', '4096', '67108864']),
-      'log.open.segments.max': random.pick(['2', '128']),
+      'log.open.segments.max': random.pick(['0', '128']),
       'log.open.writers.max': random.pick(['2', '2048']),
       'log.journal.commit.max.bytes': random.pick(['131072', '400', '0']),
       'log.journal.bytes': random.pick(['20000', '67108864']),

@@ -47,7 +47,7 @@ const drawSettings = (random: SimulatedRandom): SessionSettings => ({
     tailCacheBytes: random.pick([0, 500, 100_000]),
     checkpointIntervalMs: random.pick([1, 20, 1000]),
     producerSnapshotBytes: random.pick([300, 3000, 100_000]),
-    openSegmentsMax: random.pick([1, 3]),
+    openSegmentsMax: random.pick([0, 2]),
     journalCommitMaxBytes: random.pick([131_072, 300, 0]),
     journalBytes: random.pick([500, 5000, 100_000]),
   },

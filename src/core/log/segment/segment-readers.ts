@@ -33,7 +33,7 @@ interface Entry {
 
 export interface SegmentReadersSettings {
   /** How many segments stay open. Segments in use may exceed it. */
-  readonly limit: number;
+  limit(): number;
   /** Charged with the indexes of finished segments. */
   readonly pool: StatePool;
 }
@@ -213,8 +213,9 @@ export class SegmentReaders {
   }
 
   #closeSurplus(): void {
+    const limit = this.#settings.limit();
     for (const [segment, entry] of this.#entries) {
-      if (this.#entries.size <= this.#settings.limit) return;
+      if (this.#entries.size <= limit) return;
       this.#closeIfIdle(segment, entry);
     }
   }

@@ -65,7 +65,7 @@ export class LogRun {
       tailCacheBytes: this.#random.pick([0, 500, 100_000]),
       checkpointIntervalMs: this.#random.pick([1, 20, 1000]),
       producerSnapshotBytes: this.#random.pick([300, 3000, 100_000]),
-      openSegmentsMax: this.#random.pick([1, 3]),
+      openSegmentsMax: this.#random.pick([0, 2]),
       journalCommitMaxBytes: this.#random.pick([131_072, 131_072, 300, 0]),
       journalBytes: this.#random.pick([500, 5000, 100_000]),
     };

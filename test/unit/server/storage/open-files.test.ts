@@ -14,7 +14,7 @@ test('the limit is read as Linux writes it', () => {
 test('connections are left half of what is free', () => {
   const wanted = { openWritersMax: 2048, openSegmentsMax: 128 };
   expect(writersWithin(1_048_576, wanted)).toBe(2048);
-  expect(writersWithin(1024, wanted)).toBe(384);
+  expect(writersWithin(1024, wanted)).toBe(192);
   expect(writersWithin(200, wanted)).toBe(16);
   expect(writersWithin(1024, { ...wanted, openWritersMax: 5 })).toBe(5);
 });

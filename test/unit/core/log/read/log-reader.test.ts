@@ -13,7 +13,7 @@ let world: LogWorld;
  */
 async function fill(tailCacheBytes: number): Promise<void> {
   world = new LogWorld(4);
-  world.config = { ...world.config, tailCacheBytes, openSegmentsMax: 1 };
+  world.config = { ...world.config, tailCacheBytes, openSegmentsMax: 0 };
   world.topicConfig = { ...world.topicConfig, segmentBytes: 1200 };
   await world.start();
   for (let i = 0; i < 20; i++) {
@@ -65,6 +65,27 @@ describe('reading a log', () => {
         if (bytes.length > 0) expect(found.length).toBeGreaterThan(0);
       }
     }
+  });
+
+  it.each([
+    { openWritersMax: 2048, open: 200, opened: 200 },
+    { openWritersMax: 50, open: 178, opened: 600 },
+  ])('keeps a segment of each log open, up to $openWritersMax logs', async (expected) => {
+    const { openWritersMax, ...files } = expected;
+    world = new LogWorld(4);
+    world.config = { ...world.config, tailCacheBytes: 0, openSegmentsMax: 128, openWritersMax };
+    await world.start();
+    const logs = Array.from({ length: 200 }, (_, partition) =>
+      world.directory.openLog({ topic: 'many', partition }, payments, world.topicConfig),
+    );
+    for (const log of logs) log.append(makeBatch({}), epoch0, 'client');
+    await world.machine.scheduler.run(() => logs.every((log) => log.flushedOffset > 0));
+    await world.settle(60_000);
+    const count = countOpen(world.env.files);
+    for (const log of [...logs, ...logs, ...logs])
+      await world.run(Promise.resolve(log.read(offset(0), 1000, log.logEndOffset)));
+    await world.settle();
+    expect(count).toEqual(files);
   });
 
   it('is out of range before the start and after the end, and empty at the end', async () => {

@@ -23,7 +23,7 @@ const rising = Array.from({ length: 30 }, (_, i) => 1000 + i * 10);
 describe.each([0, 1_000_000])('the largest timestamp of a log, %d bytes in memory', (bytes) => {
   beforeEach(async () => {
     world = new LogWorld(4);
-    world.config = { ...world.config, tailCacheBytes: bytes, openSegmentsMax: 1 };
+    world.config = { ...world.config, tailCacheBytes: bytes, openSegmentsMax: 0 };
     world.topicConfig = { ...world.topicConfig, segmentBytes: 1000, indexIntervalBytes: 100 };
     await world.start();
   });

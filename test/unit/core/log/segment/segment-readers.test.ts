@@ -18,7 +18,7 @@ async function world(limit: number) {
   const written = await writeSegment(5);
   const count = countOpen(written.files);
   const readers = new SegmentReaders(
-    { limit, pool: new StatePool(1e9, () => {}) },
+    { limit: () => limit, pool: new StatePool(1e9, () => {}) },
     written.files,
     quiet,
   );

@@ -14,6 +14,7 @@ import {
   retriableDecoderOf,
   serializationError,
 } from '../serializer.ts';
+import { YoungBallast } from '../young-ballast.ts';
 import type { DecodeRetries } from './decode-retries.ts';
 import { corruption, type FetchedBatch } from './lane.ts';
 import type { PartitionReader } from './partition-reader.ts';
@@ -59,6 +60,8 @@ export class RecordDecoder<K, V> {
    * copy that is made so late mostly dies young. Undefined leaves all to the collector.
    */
   #copies: CursorCopies | undefined;
+  /** Set if values are left to the collector, as copies or as views. */
+  #ballast: YoungBallast | undefined;
   readonly #wantsBytes: boolean;
   readonly #decodeKey: Decoder;
   readonly #decodeValue: Decoder;
@@ -87,6 +90,7 @@ export class RecordDecoder<K, V> {
     this.#decodeValue = retriableDecoderOf(value, 'value');
     const keepsValues = !flag('lendValues', options.lendValues ?? false) && !keepsNoBytes(value);
     this.#copies = keepsValues ? 'all' : keepsNoBytes(key) ? 'headers' : 'keys and headers';
+    if (keepsValues) this.#ballast = YoungBallast.shared();
     this.#wantsBytes = key === 'bytes' && value === 'bytes';
     this.#maxDecompressedBytes = maxDecompressedBytes;
     this.#retries = retries;
@@ -96,7 +100,7 @@ export class RecordDecoder<K, V> {
   /** Gives bytes as views of their response, which it leaves to the collector. */
   static ofViews(maxDecompressedBytes: number): RecordDecoder<Uint8Array, Uint8Array> {
     const decoder = new RecordDecoder<Uint8Array, Uint8Array>({}, maxDecompressedBytes);
-    decoder.#copies = undefined;
+    decoder.#copies = decoder.#ballast = undefined;
     return decoder;
   }
 
@@ -104,9 +108,10 @@ export class RecordDecoder<K, V> {
   cursorOf(fetched: FetchedBatch): RecordCursor {
     const { batch, reader } = fetched;
     const { sizeInBytes, recordCount, source } = batch;
-    const isKept =
-      this.#copies === undefined ||
-      (this.#copies === 'all' && sizeInBytes < COPIED_RECORD_BYTES * recordCount);
+    const isLarge = sizeInBytes >= COPIED_RECORD_BYTES * recordCount;
+    // The objects of small records cause young collections by themselves.
+    if (isLarge) this.#ballast?.noteGarbage(sizeInBytes);
+    const isKept = this.#copies === undefined || (this.#copies === 'all' && !isLarge);
     fetched.isBorrowed = !isKept && MessageMemory.of(source) !== undefined;
     try {
       return new RecordCursor(batch, {
@@ -154,6 +159,7 @@ export class RecordDecoder<K, V> {
     const decoder = RecordDecoder.ofViews(this.#maxDecompressedBytes);
     // Records that wait in `run` would each keep a slab of Node's pool if their values were copied.
     if (this.#copies !== 'all') decoder.#copies = this.#copies;
+    decoder.#ballast = this.#ballast;
     return decoder;
   }
 

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { MessageMemory } from '../../../../src/base/rpc/message-memory.ts';
 import { json } from '../../../../src/client/serializer.ts';
+import { YoungBallast } from '../../../../src/client/young-ballast.ts';
 import { startBroker } from '../../../../src/testing/main.ts';
 import { TemporaryFolder } from '../../../support/processes.ts';
 import { groupWorld, numbers, ways } from '../group/group-world.ts';
@@ -110,6 +111,16 @@ describe.each([
       // Their streams share a connection.
       const both = await Promise.all([kept(read, {}), kept(read, { key: same, value: same })]);
       for (const records of both) expect(records.map(shown)).toEqual(all());
+    });
+
+    test('only values that are left to the collector renew the ballast', async () => {
+      const noteGarbage = vi.spyOn(YoungBallast.prototype, 'noteGarbage');
+      onTestFinished(() => noteGarbage.mockRestore());
+      await kept(read, { value: 'string' });
+      await kept(read, { lendValues: true });
+      expect(noteGarbage).not.toHaveBeenCalled();
+      await kept(read, {});
+      expect(noteGarbage).toHaveBeenCalled();
     });
 
     test('with decoded values messages are freed, and all else stays valid', async () => {

@@ -1,7 +1,7 @@
 import type { Env } from '../base/env/ports.ts';
 import type { UncaughtErrors } from '../base/env/uncaught-errors.ts';
 import type { TopicPartition } from '../base/model/ids.ts';
-import type { RecordHeader } from '../core/records/record.ts';
+import type { NewHeader } from '../core/records/record.ts';
 import type { ConsumedBatch, ConsumerRecord } from './api/records.ts';
 import type { Puller } from './consumer/pull-iterator.ts';
 
@@ -46,7 +46,7 @@ export interface Tracing {
   /** Calls `work` at once, within a span. */
   call<T>(call: Call, work: () => Promise<T>): Promise<T>;
   /** Adds the headers that name the active span. */
-  withContext(headers: readonly RecordHeader[]): readonly RecordHeader[];
+  withContext(headers: readonly NewHeader[]): readonly NewHeader[];
   /** Each call of the handler runs within a span. */
   handler<R extends AnyRecord, C>(
     handle: (record: R, context: C) => unknown,

@@ -1,5 +1,5 @@
 import type * as OpenTelemetry from '@opentelemetry/api';
-import type { RecordHeader } from '../core/records/record.ts';
+import type { NewHeader, RecordHeader } from '../core/records/record.ts';
 import type { ConsumedBatch } from './api/records.ts';
 import type { AnyRecord, Call, Tracing } from './client-env.ts';
 import type { Puller } from './consumer/pull-iterator.ts';
@@ -43,7 +43,7 @@ class Spans implements Tracing {
     return this.#within(span, this.#api.context.active(), work);
   }
 
-  withContext(headers: readonly RecordHeader[]): readonly RecordHeader[] {
+  withContext(headers: readonly NewHeader[]): readonly NewHeader[] {
     const { propagation, context } = this.#api;
     const carrier: Record<string, string> = {};
     propagation.inject(context.active(), carrier);

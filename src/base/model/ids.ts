@@ -6,7 +6,7 @@ import { assert } from './assert.ts';
  * refuse what is not.
  */
 declare const brand: unique symbol;
-type Brand<T, B extends string> = T & { readonly [brand]: B };
+export type Brand<T, B extends string> = T & { readonly [brand]: B };
 
 /** Position of a record in a partition, from 0. */
 export type Offset = Brand<number, 'Offset'>;

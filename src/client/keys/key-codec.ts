@@ -1,5 +1,5 @@
 import type { KeyRecord } from '../../base/rpc/generated/varve/v1/key.ts';
-import type { RecordHeader } from '../../core/records/record.ts';
+import type { NewHeader } from '../../core/records/record.ts';
 import type { EventHeaders, KeyedOptions } from '../api/keys.ts';
 import type { Serialization } from '../api/serialization.ts';
 import { argumentError, VarveError } from '../errors.ts';
@@ -38,7 +38,7 @@ export type PendingBytes = Uint8Array | Promise<Uint8Array>;
 export interface EncodedEvents {
   readonly values: readonly PendingBytes[];
   /** The headers of each individual value. */
-  readonly headers?: readonly (readonly RecordHeader[])[];
+  readonly headers?: readonly (readonly NewHeader[])[];
 }
 
 /** Turns the keys and values of one topic into bytes and back. */
@@ -205,7 +205,7 @@ export const overridden = <Header extends { readonly key: string }>(
   later: readonly Header[],
 ): Header[] => [...earlier.filter(({ key }) => !later.some((one) => one.key === key)), ...later];
 
-function ownHeaders(given: ReturnType<EventHeaders<never>>): RecordHeader[] {
+function ownHeaders(given: ReturnType<EventHeaders<never>>): NewHeader[] {
   if (isPromise(given)) throw argumentError('`eventHeaders` must not be asynchronous');
   return headersOf(given ?? []);
 }

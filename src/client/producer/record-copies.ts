@@ -1,4 +1,4 @@
-import type { RecordHeader } from '../../core/records/record.ts';
+import type { NewHeader, RecordHeader } from '../../core/records/record.ts';
 
 /** A smaller value is copied without a look for an earlier copy. */
 const SHARED_FROM_BYTES = 1024;
@@ -6,7 +6,7 @@ const SHARED_FROM_BYTES = 1024;
 interface Copyable {
   readonly key: unknown;
   readonly value: unknown;
-  readonly headers?: readonly RecordHeader[] | undefined;
+  readonly headers?: readonly NewHeader[] | undefined;
 }
 
 /**
@@ -16,13 +16,16 @@ interface Copyable {
 export class RecordCopies {
   #copies: WeakMap<Uint8Array, Buffer> | undefined;
 
-  of<R extends Copyable>(record: R): R {
+  of<R extends Copyable>(record: R): Omit<R, 'headers'> & { readonly headers: RecordHeader[] } {
     const { key, value, headers = [] } = record;
     return {
       ...record,
       key: key instanceof Uint8Array ? Buffer.from(key) : key,
       value: value instanceof Uint8Array ? this.#copyOf(value) : value,
-      headers: headers.map(({ key, value }) => ({ key, value: value && Buffer.from(value) })),
+      headers: headers.map(({ key, value }) => ({
+        key,
+        value: value === null ? null : Buffer.from(value),
+      })),
     };
   }
 

@@ -1,4 +1,4 @@
-import type { NewRecord, RecordHeader } from '../../core/records/record.ts';
+import { headerValueOf, type NewHeader, type NewRecord } from '../../core/records/record.ts';
 import type { ProducerOptions } from '../api/producer.ts';
 import type { OutgoingHeader, ProducerRecord } from '../api/records.ts';
 import type { Serialization } from '../api/serialization.ts';
@@ -29,7 +29,7 @@ interface PendingRecord extends Omit<NewRecord, 'key' | 'value'> {
   readonly value: Bytes | null;
 }
 
-const NO_HEADERS: readonly RecordHeader[] = [];
+const NO_HEADERS: readonly NewHeader[] = [];
 
 /** Checks the records of a producer, and runs their serializers. */
 export class RecordEncoder {
@@ -169,7 +169,7 @@ const timeOf = (timestampMs: number): number =>
 
 export function headersOf(
   given: NonNullable<ProducerRecord<never, never>['headers']>,
-): RecordHeader[] {
+): NewHeader[] {
   // JavaScript applications write `headers: isTraced && { … }`.
   if (!given) return [];
   if (typeof given !== 'object')
@@ -188,10 +188,12 @@ export function headersOf(
   return Object.keys(values).map((key) => headerOf(key, values[key]));
 }
 
-function headerOf(key: unknown, value: unknown): RecordHeader {
-  const bytes = typeof value === 'string' ? Buffer.from(value, 'utf8') : unfreed(value, 'header');
-  const isRight = typeof key === 'string' && (bytes === null || bytes instanceof Uint8Array);
-  if (isRight) return { key, value: bytes };
+function headerOf(key: unknown, value: unknown): NewHeader {
+  if (typeof key === 'string') {
+    if (typeof value === 'string') return { key, value: headerValueOf(value) };
+    if (value === null || value instanceof Uint8Array)
+      return { key, value: unfreed(value, 'header') };
+  }
   throw argumentError(
     `header ${JSON.stringify(key)} must have a text as its name and a Uint8Array, a string or null as its value`,
   );

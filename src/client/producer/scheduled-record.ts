@@ -128,7 +128,7 @@ export function cancellationOf(given: Scheduled): ScheduleEntry {
 }
 
 /** The caller may use its bytes again, and a repeat must send the same ones. */
-const copyOf = (bytes: Uint8Array | null): Uint8Array | undefined =>
+const copyOf = (bytes: Uint8Array | string | null): Uint8Array | undefined =>
   bytes === null ? undefined : Buffer.from(bytes);
 
 export function idOf(id: string): string {

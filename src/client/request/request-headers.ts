@@ -1,4 +1,4 @@
-import type { RecordHeader } from '../../core/records/record.ts';
+import type { NewHeader, RecordHeader } from '../../core/records/record.ts';
 import { headerText } from '../consumer/record-headers.ts';
 
 /** The headers that make a job a request. The manual describes them for other languages. */
@@ -28,7 +28,7 @@ const names: ReadonlySet<string> = new Set(Object.values(RequestHeader));
 /** No header names this topic, or a sender could use a worker's rights to write to any other. */
 export const replyTopicOf = (queue: string): string => `${queue}.replies`;
 
-export const withoutRequest = (headers: readonly RecordHeader[]): RecordHeader[] =>
+export const withoutRequest = <Header extends NewHeader>(headers: readonly Header[]): Header[] =>
   headers.filter(({ key }) => !names.has(key));
 
 export interface Request {

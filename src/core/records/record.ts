@@ -5,6 +5,7 @@ import {
   varintBytes,
   varlongBytes,
 } from '../../base/codec/writer.ts';
+import type { Brand } from '../../base/model/ids.ts';
 
 /** A named value of a record. Names may repeat, and their order is kept. */
 export interface RecordHeader {
@@ -14,12 +15,27 @@ export interface RecordHeader {
   readonly value: Uint8Array | null;
 }
 
+/** Each of its characters is one byte. */
+export type AsciiText = Brand<string, 'AsciiText'>;
+
+/** A header that is not in a batch yet. */
+export interface NewHeader {
+  readonly key: string;
+  readonly value: Uint8Array | AsciiText | null;
+}
+
+/** A loop writes a text up to this length faster than Node makes a buffer of it. */
+const SHORT_TEXT = 32;
+
+export const headerValueOf = (text: string): Uint8Array | AsciiText =>
+  text.length <= SHORT_TEXT && isAscii(text) ? text : Buffer.from(text);
+
 /** A record that is not in a batch yet. */
 export interface NewRecord {
   readonly key: Uint8Array | null;
   /** `null` is a tombstone: in a compacted topic it deletes earlier records with the same key. */
   readonly value: Uint8Array | null;
-  readonly headers?: readonly RecordHeader[];
+  readonly headers?: readonly NewHeader[];
   /** Whole ms since 1970, from 0 on; -1 if the record has no time. */
   readonly timestampMs: number;
 }
@@ -70,7 +86,7 @@ function bodyBytes(record: NewRecord, place: RecordPlace): number {
   return headers.length === 0 ? bytes : bytes + headerBytes(headers);
 }
 
-function headerBytes(headers: readonly RecordHeader[]): number {
+function headerBytes(headers: readonly NewHeader[]): number {
   let bytes = 0;
   for (const header of headers) {
     const keyBytes = isAscii(header.key) ? header.key.length : Buffer.byteLength(header.key);
@@ -79,23 +95,28 @@ function headerBytes(headers: readonly RecordHeader[]): number {
   return bytes;
 }
 
-function putHeaders(bytes: Uint8Array, from: number, headers: readonly RecordHeader[]): void {
+function putHeaders(bytes: Uint8Array, from: number, headers: readonly NewHeader[]): void {
   let at = from;
   for (const { key, value } of headers) {
-    at = putNullable(bytes, putName(bytes, at, key), value);
+    at = putText(bytes, at, key);
+    at = typeof value === 'string' ? putText(bytes, at, value) : putNullable(bytes, at, value);
   }
 }
 
-function putName(bytes: Uint8Array, from: number, name: string): number {
-  if (!isAscii(name)) return putNullable(bytes, from, Buffer.from(name));
-  let at = putVarint(bytes, from, name.length);
-  for (let i = 0; i < name.length; i++) bytes[at++] = name.charCodeAt(i);
+/** For a short text, a loop is several times as fast as a call of Node's encoder. */
+function putText(bytes: Uint8Array, from: number, text: string): number {
+  let at = putVarint(bytes, from, text.length);
+  for (let i = 0; i < text.length; i++) {
+    const code = text.charCodeAt(i);
+    // Its UTF-8 is longer, so it covers what was written.
+    if (code >= 0x80) return putNullable(bytes, from, Buffer.from(text));
+    bytes[at++] = code;
+  }
   return at;
 }
 
-/** For a short name, a loop is several times as fast as a call of Node's encoder. */
-function isAscii(name: string): boolean {
-  for (let i = 0; i < name.length; i++) if (name.charCodeAt(i) >= 0x80) return false;
+function isAscii(text: string): text is AsciiText {
+  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) >= 0x80) return false;
   return true;
 }
 
@@ -106,5 +127,5 @@ function putNullable(bytes: Uint8Array, at: number, value: Uint8Array | null): n
   return start + value.length;
 }
 
-const nullableBytes = (value: Uint8Array | null): number =>
+const nullableBytes = (value: NewHeader['value']): number =>
   value === null ? 1 : varintBytes(value.length) + value.length;

@@ -10,7 +10,7 @@ let shared: WeakRef<YoungBallast> | undefined;
  *
  * V8 collects its young generation when the buffers there reach 64 MiB. But it begins a full
  * collection when all buffers have grown by as much, or by less, so that mostly comes first. The
- * ballast counts as young, and does not grow. Nothing writes to it, so it needs no pages.
+ * ballast counts as young, and does not grow. Nothing reads or writes it.
  */
 export class YoungBallast {
   #pieces: ArrayBuffer[] = [];

@@ -1,3 +1,4 @@
+import { IS_NODE } from '../../base/env/runtime.ts';
 import { MessageMemory } from '../../base/rpc/message-memory.ts';
 import { isEraseMarker } from '../../core/records/erase-marker.ts';
 import { type CursorCopies, RecordCursor } from '../../core/records/record-cursor.ts';
@@ -90,7 +91,7 @@ export class RecordDecoder<K, V> {
     this.#decodeValue = retriableDecoderOf(value, 'value');
     const keepsValues = !flag('lendValues', options.lendValues ?? false) && !keepsNoBytes(value);
     this.#copies = keepsValues ? 'all' : keepsNoBytes(key) ? 'headers' : 'keys and headers';
-    if (keepsValues) this.#ballast = YoungBallast.shared();
+    if (keepsValues && IS_NODE) this.#ballast = YoungBallast.shared();
     this.#wantsBytes = key === 'bytes' && value === 'bytes';
     this.#maxDecompressedBytes = maxDecompressedBytes;
     this.#retries = retries;

@@ -92,7 +92,7 @@ export const logSettings: SettingGroup<LogConfig> = {
     key: 'log.open.segments.max',
     default: 128,
     min: 0,
-    doc: 'How many segments are kept open for reading, each with a file handle and its indexes. One more is kept for each partition, up to log.open.writers.max.',
+    doc: 'How many segments are kept open for reading, each with a file handle and its indexes. One more is kept for each partition, up to log.open.writers.max. One that nobody reads between two checks of retention is closed.',
   }),
   openWritersMax: setting.int({
     key: 'log.open.writers.max',

@@ -270,7 +270,10 @@ export class LogDirectory {
       clock,
       timers,
       reporter,
-      check: (nowMs) => this.#applyRetention(nowMs === null ? null : confirmedMs()),
+      check: (nowMs) => {
+        this.#shared.readers.closeStale();
+        return this.#applyRetention(nowMs === null ? null : confirmedMs());
+      },
     });
     this.cleaner = new LogCleaner(
       config,

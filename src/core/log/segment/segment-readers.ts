@@ -27,6 +27,8 @@ interface Entry {
   open?: OpenSegment;
   readonly holder: StateHolder;
   users: number;
+  /** Nobody has begun to use it since the last `closeStale`. */
+  isStale: boolean;
   /** Removed from the table. The last user closes the file. */
   isRetired: boolean;
 }
@@ -129,6 +131,17 @@ export class SegmentReaders {
     for (const [segment, entry] of this.#entries) this.#closeIfIdle(segment, entry);
   }
 
+  /**
+   * Closes the segments that nobody has used since the last call. That frees their indexes, and the
+   * disk space of one that was opened while it was being deleted.
+   */
+  closeStale(): void {
+    for (const [segment, entry] of this.#entries) {
+      if (entry.isStale) this.#closeIfIdle(segment, entry);
+      entry.isStale = true;
+    }
+  }
+
   /** Charges the indexes of an open segment, once its log no longer holds them. */
   charge(segment: Segment): void {
     const entry = this.#entries.get(segment);
@@ -151,7 +164,7 @@ export class SegmentReaders {
       while (segment.indexes === null && pool.freeBytes < 0 && mustThin(pool, entry.open!.indexes))
         thin();
     });
-    const entry: Entry = { opened, holder, users: 0, isRetired: false };
+    const entry: Entry = { opened, holder, users: 0, isStale: false, isRetired: false };
     return entry;
   }
 
@@ -166,6 +179,7 @@ export class SegmentReaders {
     this.#entries.delete(segment);
     this.#entries.set(segment, entry);
     entry.users++;
+    entry.isStale = false;
     this.#closeSurplus();
     try {
       await entry.opened;

@@ -88,6 +88,22 @@ describe('reading a log', () => {
     expect(count).toEqual(files);
   });
 
+  it('closes a segment that nobody reads between two checks of retention', async () => {
+    world = new LogWorld(4);
+    world.config = { ...world.config, tailCacheBytes: 0, retentionCheckIntervalMs: 10_000 };
+    await world.start();
+    await world.appendDurably(makeBatch({}));
+    await world.settle(60_000);
+    const count = countOpen(world.env.files);
+    for (let left = 6; left > 0; left--) {
+      await read(0, 1000, 1);
+      await world.settle(9_000);
+    }
+    expect(count).toEqual({ open: 1, opened: 1 });
+    await world.settle(20_000);
+    expect(count.open).toBe(0);
+  });
+
   it('is out of range before the start and after the end, and empty at the end', async () => {
     await fill(0);
     expect(await read(61, 100, 61)).toMatchObject({ error: { name: 'OFFSET_OUT_OF_RANGE' } });

@@ -12,7 +12,7 @@ export const roomyListener: ListenOptions = {
   maxStreamsPerConnection: 100,
   maxConnections: 1000,
   maxConnectionsPerAddress: 1000,
-  handshakeTimeoutMs: 60_000,
+  handshakeTimeoutMs: 600_000,
   connectionIdleMs: 600_000,
   messageTimeoutMs: 600_000,
   stalledReaderMs: 600_000,

@@ -11,7 +11,7 @@ import { Workspace } from './run/workspace.ts';
 import type { Mode, Scenario } from './scenario.ts';
 import { scenarios } from './scenarios.ts';
 import { atOneRate, NO_LIMIT } from './service-scenario.ts';
-import { measure, type System, UnavailableError, warmupOf } from './system.ts';
+import { measure, type System, UnavailableError, WARMUP_SECONDS } from './system.ts';
 import { systemsFor } from './systems.ts';
 import { renderColumns, renderScenario } from './table.ts';
 
@@ -115,8 +115,7 @@ async function measureAll(
     console.error(`${name} …`);
     const before = minuteLoad();
     try {
-      const warmupSeconds = warmupOf(planned([scenario], systems).map((each) => each.system));
-      const how = { mode, warmupSeconds, seconds: given.seconds, mostPerSecond };
+      const how = { mode, warmupSeconds: WARMUP_SECONDS, seconds: given.seconds, mostPerSecond };
       const measurement = await measure(system, scenario, how);
       const load = [before, minuteLoad()] as const;
       return { scenario: scenario.name, system: system.name, mode, measurement, load };

@@ -3,7 +3,6 @@ import type { Mode, Scenario, ScenarioOf, SystemName } from './scenario.ts';
 /** How a scenario is to be measured. */
 export interface Run {
   readonly mode: Mode;
-  /** See `warmupOf`. */
   readonly warmupSeconds: number;
   /** Length of the timed part. */
   readonly seconds: number;
@@ -25,15 +24,12 @@ export type Measures = {
 export interface System {
   readonly name: SystemName;
   readonly measures: Measures;
-  /** Its servers or its load may be JVMs, whose first seconds are up to twice as slow. */
-  readonly isSlowToWarmUp?: boolean;
   /** Gets what it needs onto the machine; throws `UnavailableError` where that cannot be. */
   prepare(): Promise<void>;
 }
 
-/** The seconds that all these systems get, so that none is compared with a warmer one. */
-export const warmupOf = (compared: readonly Pick<System, 'isSlowToWarmUp'>[]): number =>
-  compared.some(({ isSlowToWarmUp }) => isSlowToWarmUp) ? 10 : 3;
+/** For every system. V8 and the JVM compile on the cores of the work, which can halve its rate. */
+export const WARMUP_SECONDS = 10;
 
 /** Runs one scenario on one system. */
 export async function measure(

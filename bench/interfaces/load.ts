@@ -50,7 +50,8 @@ serveJob<InterfaceJob>(async (job) => {
     const scene = { ...job, client, topic: input, items: itemsOf(input) };
     await createTopic(scene);
     const pass = await works[job.through][job.work]!(scene);
-    await repeat(pass, job.warmupSeconds / INPUT_NAMES.length, job.pid);
+    // The later inputs find the code compiled.
+    await repeat(pass, job.warmupSeconds / (costs.length === 0 ? 1 : 5), job.pid);
     costs.push({ input, ...(await repeat(pass, job.seconds / INPUT_NAMES.length, job.pid)) });
   }
   return { costs, fromUs, seconds: (Number(now() / 1_000n) - fromUs) / 1e6 };

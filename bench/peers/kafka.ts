@@ -17,7 +17,6 @@ import { JavaLoad, type KafkaLoad } from './kafka-load.ts';
  */
 export class Kafka implements System, Driver {
   readonly name: SystemName;
-  readonly isSlowToWarmUp = true;
   readonly isSlowToStop = true;
   readonly measures: Measures;
   readonly #workspace: Workspace;

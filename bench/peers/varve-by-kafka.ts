@@ -9,7 +9,6 @@ import type { KafkaLoad } from './kafka-load.ts';
 /** Varve as Kafka's clients find it: the loads of `kafka`, through the Kafka API. */
 export class VarveByKafka extends Varve {
   override readonly name: SystemName;
-  readonly isSlowToWarmUp = true;
   readonly #load: KafkaLoad;
 
   constructor(workspace: Workspace, name: SystemName, load: KafkaLoad) {

@@ -11,7 +11,7 @@ import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { UsageError } from '../arguments.ts';
 import { Workspace } from '../run/workspace.ts';
-import { measure, warmupOf } from '../system.ts';
+import { measure, WARMUP_SECONDS } from '../system.ts';
 import { Varve } from '../varve.ts';
 import { type ProfileArguments, parseProfileArguments, profileUsage } from './arguments.ts';
 import { type Activity, activityOf, type CpuProfile, wholeOf } from './cpu-profile.ts';
@@ -45,7 +45,7 @@ async function main(argv: readonly string[]): Promise<number> {
   try {
     const { scenario, mode, seconds } = given;
     const varve = new Varve(workspace, 'sources');
-    const run = { mode, warmupSeconds: warmupOf([]), seconds };
+    const run = { mode, warmupSeconds: WARMUP_SECONDS, seconds };
     const { metrics } = await measure(varve, scenario, run);
     for (const { name, value, unit } of metrics) {
       console.error(`${name} ${Number(value.toPrecision(3))} ${unit} (while being profiled)`);

@@ -1,13 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { scenarios } from '../../../bench/scenarios.ts';
-import {
-  measure,
-  restart,
-  type System,
-  startup,
-  throughput,
-  warmupOf,
-} from '../../../bench/system.ts';
+import { measure, restart, type System, startup, throughput } from '../../../bench/system.ts';
 
 describe('measurements', () => {
   test('a throughput is given in records and in decimal megabytes of values', () => {
@@ -48,8 +41,4 @@ describe('measurements', () => {
   test('no starts have no median', () => {
     expect(() => startup([])).toThrow('nothing to take the median of');
   });
-});
-
-test('all systems get the warm-up of the slowest', () => {
-  expect([warmupOf([{}, {}]), warmupOf([{}, { isSlowToWarmUp: true }])]).toEqual([3, 10]);
 });

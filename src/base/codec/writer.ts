@@ -1,6 +1,8 @@
 import { assert } from '../model/assert.ts';
 
 const encoder = new TextEncoder();
+/** What the first four bytes of a varint hold. */
+const TWO_TO_28 = 2 ** 28;
 
 /** Writes big-endian values into a growing buffer; the counterpart of `ByteReader`. */
 export class ByteWriter {
@@ -123,8 +125,7 @@ const zigZagInt = (value: number): number => ((value << 1) ^ (value >> 31)) >>> 
 const zigZagLong = (value: number): number => (value >= 0 ? value * 2 : -value * 2 - 1);
 
 /** The number of bytes that `ByteWriter.varint` writes: one for each seven bits. */
-export const varintBytes = (value: number): number =>
-  ((38 - Math.clz32(zigZagInt(value) | 1)) / 7) | 0;
+export const varintBytes = (value: number): number => groupsOf(zigZagInt(value));
 
 /** The number of bytes that `ByteWriter.varlong` writes. */
 export function varlongBytes(value: number): number {
@@ -146,12 +147,16 @@ export function putVarint(bytes: Uint8Array, from: number, value: number): numbe
 export const putVarlong = (bytes: Uint8Array, at: number, value: number): number =>
   (value | 0) === value ? putVarint(bytes, at, value) : putUvarint(bytes, at, zigZagLong(value));
 
-function putUvarint(bytes: Uint8Array, from: number, value: number): number {
+/** Like `putVarint`, but for `ByteWriter.uvarint`. */
+export function putUvarint(bytes: Uint8Array, from: number, value: number): number {
   let at = from;
-  let rest = value;
-  // Shifts only work up to 32 bits.
-  for (; rest > 0x7fff_ffff; rest = Math.floor(rest / 128)) bytes[at++] = (rest % 128) | 0x80;
-  for (; rest >= 0x80; rest >>>= 7) bytes[at++] = (rest & 0x7f) | 0x80;
+  // Shifts only work up to 32 bits, but `|` gives the lowest 32 of any safe integer.
+  let rest = value | 0;
+  if (value > 0x7fff_ffff) {
+    for (; at < from + 4; rest >>= 7) bytes[at++] = rest | 0x80;
+    rest = (value / TWO_TO_28) | 0;
+  }
+  for (; rest >= 0x80; rest >>= 7) bytes[at++] = rest | 0x80;
   bytes[at] = rest;
   return at + 1;
 }
@@ -160,11 +165,9 @@ function assertUnsigned(value: number): void {
   assert(Number.isSafeInteger(value) && value >= 0, 'only safe integers from 0 are written');
 }
 
-function uvarintBytes(value: number): number {
-  let bytes = 1;
-  let rest = value;
-  // Shifts only work up to 32 bits.
-  for (; rest > 0x7fff_ffff; rest = Math.floor(rest / 128)) bytes++;
-  for (; rest >= 0x80; rest >>>= 7) bytes++;
-  return bytes;
-}
+/** The number of bytes that `ByteWriter.uvarint` writes. */
+export const uvarintBytes = (value: number): number =>
+  value > 0x7fff_ffff ? 4 + groupsOf(value / TWO_TO_28) : groupsOf(value);
+
+/** How many groups of seven bits a number of 32 bits has. */
+const groupsOf = (value: number): number => ((38 - Math.clz32(value | 1)) / 7) | 0;

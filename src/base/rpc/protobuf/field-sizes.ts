@@ -1,6 +1,8 @@
 // The sizes of whole fields, with a tag of one byte. Each function agrees with the method of
 // `ProtobufWriter` that has its name.
 
+import { uvarintBytes } from '../../codec/writer.ts';
+
 export const integerSize = (value: number | undefined): number =>
   (value ?? 0) === 0 ? 0 : 1 + varintSize(value!);
 
@@ -36,12 +38,7 @@ export const varintsSize = (values: readonly number[]): number =>
   values.reduce((size, value) => size + varintSize(value), 0);
 
 /** Negative numbers take ten bytes, as protobuf extends their sign to 64 bits. */
-function varintSize(value: number): number {
-  if (value < 0) return 10;
-  let size = 1;
-  for (let beyond = 0x80; value >= beyond && size < 10; beyond *= 128) size++;
-  return size;
-}
+const varintSize = (value: number): number => (value < 0 ? 10 : uvarintBytes(value));
 
 /** Half a surrogate pair is written as U+FFFD, three bytes, as `TextEncoder` does. */
 export function utf8Size(text: string): number {

@@ -1,4 +1,5 @@
 import { totalLength } from '../../codec/pieces.ts';
+import { putUvarint } from '../../codec/writer.ts';
 import { assert } from '../../model/assert.ts';
 import { toBytes } from '../plain-bytes.ts';
 import { utf8Size, varintsSize, withHead } from './field-sizes.ts';
@@ -168,16 +169,7 @@ export class ProtobufWriter {
 /** Writes a varint, and returns the position behind it. */
 function putInteger(bytes: Uint8Array, position: number, value: number): number {
   assert(Number.isSafeInteger(value), 'only safe integers are written');
-  if (value < 0) return putNegative(bytes, position, value);
-  let at = position;
-  let rest = value;
-  while (rest >= 0x80) {
-    // `&` is exact beyond 32 bits, too. After one timestamp, `%` would be slow for all numbers.
-    bytes[at++] = (rest & 0x7f) | 0x80;
-    rest = Math.floor(rest / 128);
-  }
-  bytes[at] = rest;
-  return at + 1;
+  return value < 0 ? putNegative(bytes, position, value) : putUvarint(bytes, position, value);
 }
 
 /** Two's complement of 64 bits: nine groups of seven, and the sign. */

@@ -89,6 +89,7 @@ async function copyShare(
     ...membership,
     topics: [topic],
     ...(rack === undefined ? {} : { rack }),
+    lendValues: true,
     signal: context.signal,
   });
   try {
@@ -113,6 +114,7 @@ async function copyRecords(
     ...(untilEnd ? { until: 'end' as const } : {}),
     ...SHOWING_RECORDS,
     ...(rack === undefined ? {} : { rack }),
+    lendValues: true,
     signal: context.signal,
   });
   try {

@@ -1,3 +1,4 @@
+import { ByteWriter } from '../../base/codec/writer.ts';
 import type { Output } from './output.ts';
 
 /** The size at which the buffer counts as full. */
@@ -6,8 +7,7 @@ const CHUNK_BYTES = 256 * 1024;
 /** Gathers small pieces into larger writes; what is left at the end is written by `flush`. */
 export class ChunkedOutput {
   readonly #output: Output;
-  #pieces: Uint8Array[] = [];
-  #bytes = 0;
+  readonly #chunk = new ByteWriter();
 
   constructor(output: Output) {
     this.#output = output;
@@ -15,21 +15,18 @@ export class ChunkedOutput {
 
   /** True if enough is gathered: `flush` is to be called before much more is added. */
   get isFull(): boolean {
-    return this.#bytes >= CHUNK_BYTES;
+    return this.#chunk.length >= CHUNK_BYTES;
   }
 
-  /** The bytes must not change before they are written. */
   add(piece: Uint8Array | string): void {
-    const bytes = typeof piece === 'string' ? Buffer.from(piece) : piece;
-    this.#pieces.push(bytes);
-    this.#bytes += bytes.length;
+    if (typeof piece === 'string') this.#chunk.utf8(piece);
+    else this.#chunk.bytes(piece);
   }
 
   async flush(): Promise<void> {
-    if (this.#bytes === 0) return;
-    const chunk = Buffer.concat(this.#pieces, this.#bytes);
-    this.#pieces = [];
-    this.#bytes = 0;
+    if (this.#chunk.length === 0) return;
+    const chunk = Buffer.from(this.#chunk.toBytes());
+    this.#chunk.clear();
     await this.#output.write(chunk);
   }
 }

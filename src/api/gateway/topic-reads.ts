@@ -72,8 +72,8 @@ export class TopicReads {
     };
     const seenTo = seenAtStart(call, request, given, start);
     const first = writeTopicCursor({ ...fields, offsets: start.offsets, seenTo });
-    const keyOf = (cursor: string): string =>
-      `${onBehalfOf(caller)} ${request.topic} ${request.untilCursor} ${request.skipDeleted} ${cursor}`;
+    const asked = `${onBehalfOf(caller)} ${request.topic} ${request.untilCursor} ${request.skipDeleted}`;
+    const keyOf = (cursor: string): string => `${asked} ${cursor}`;
     // A caller must not wait for another one's quota.
     const place = JSON.stringify([
       caller.principal,

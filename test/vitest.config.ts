@@ -41,6 +41,9 @@ const alone = (name: keyof typeof PROJECTS, globalSetup: string[] = []) => ({
   },
 });
 
+/** Makes fast-check try the same cases in each run. */
+const SEEDED = ['test/support/property-seed.ts'];
+
 /** Much more than a test takes: other work may share the machine. */
 const MAX_WAIT_MS = effort(900_000);
 
@@ -61,9 +64,9 @@ export default defineConfig({
     maxWorkers: '100%',
     projects: [
       project('tidy'),
-      project('unit'),
+      project('unit', SEEDED),
       project('transcript'),
-      project('property', ['test/support/property-seed.ts']),
+      project('property', SEEDED),
       alone('fuzz'),
       project('smoke'),
       project('simulation'),

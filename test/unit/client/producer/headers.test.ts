@@ -6,7 +6,6 @@ import { RecordCopies } from '../../../../src/client/producer/record-copies.ts';
 import { headersOf } from '../../../../src/client/producer/record-encoder.ts';
 import { writeRecord } from '../../../../src/core/records/record.ts';
 import { RecordCursor } from '../../../../src/core/records/record-cursor.ts';
-import '../../../support/property-seed.ts';
 
 test.each([
   ['an object', { kind: 'a' }],

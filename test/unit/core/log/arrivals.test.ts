@@ -7,7 +7,6 @@ import {
   withArrival,
 } from '../../../../src/core/log/arrivals.ts';
 import { LogWorld, makeBatch, ROOT } from './log-world.ts';
-import '../../../support/property-seed.ts';
 
 const HOUR_MS = 3_600_000;
 

@@ -1,7 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Allowances } from '../../../../../src/features/queues/rules/allowances.ts';
-import '../../../../support/property-seed.ts';
 
 const READY_MS = 5_000;
 const CLAIM_MS = 10_000;

@@ -7,7 +7,6 @@ import {
   encodeJobs,
   newJob,
 } from '../../../../../src/features/queues/rules/job-chunks.ts';
-import '../../../../support/property-seed.ts';
 
 const INDEX = 3;
 const offset = fc.nat(CHUNK_OFFSETS - 1).map((at) => INDEX * CHUNK_OFFSETS + at);

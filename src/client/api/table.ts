@@ -36,7 +36,7 @@ export interface TableView<KeyInput, Key, Value> extends Running {
   /** Resolves when the view was closed, and rejects if it fails. */
   readonly done: Promise<void>;
 
-  /** All callers get the same value object, so they must not change it. */
+  /** Plain objects and lists are copies. Do not change bytes or instances of classes in a value. */
   get(key: KeyInput): TableEntry<Value>;
 
   [Symbol.iterator](): Generator<{ key: Key; value: Value; version: number }, void, undefined>;

@@ -287,7 +287,12 @@ class GrpcListener implements Listener {
     );
     const arrival = new Arrival(memory, unread);
     intake.isStalled = () => unread.isStalled;
-    streamOf(call).once('close', () => arrival.end());
+    streamOf(call).once('close', () => {
+      arrival.end();
+      // Node's map of streams keeps a closed one until a full collection. It must not keep its call.
+      streamOf(call).removeAllListeners();
+      unread.detach();
+    });
     const write = (data: Buffer): Buffer[] => {
       const messages = intake.write(data);
       const { missingBytes } = intake;

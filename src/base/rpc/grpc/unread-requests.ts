@@ -79,6 +79,11 @@ export class UnreadRequests implements BusyStream, Sender {
     if (this.#isCharged) this.#update();
   }
 
+  /** For a stream that is closed, so that it no longer refers to its call. */
+  detach(): void {
+    this.#stream.push = this.#push;
+  }
+
   #destroy(endCall: () => void): void {
     this.#isDestroyed = true;
     // Otherwise a throttled client would send it all again at once, and lose its next call, too.

@@ -1,5 +1,6 @@
 import { Errors } from '../../model/errors.ts';
 import type { MemoryOwner } from '../../model/memory-pool.ts';
+import { Slots } from '../../model/slots.ts';
 import { hostOf } from '../callers.ts';
 import { rpcStatusOfError } from '../error-message.ts';
 import { Backlog } from '../memory/backlog.ts';
@@ -40,8 +41,7 @@ export const STALL_TICKS = 4;
  */
 export class UnsentMessages {
   readonly limits: Limits;
-  /** The oldest first. */
-  readonly messages: Set<UnsentMessage> = new Set();
+  readonly messages: Slots<UnsentMessage> = new Slots();
   /** How often `tick` was called. */
   ticks = 0;
 
@@ -54,8 +54,7 @@ export class UnsentMessages {
     const { stalledReaderMs, onRefused } = this.limits;
     this.ticks++;
     for (const { sendQueue, tick } of this.messages) {
-      if (this.ticks - tick <= STALL_TICKS) return;
-      if (sendQueue.isStalled) continue;
+      if (this.ticks - tick <= STALL_TICKS || sendQueue.isStalled) continue;
       sendQueue.isStalled = true;
       onRefused('grpc.stalled.reader.ms', sendQueue.call.peer);
       const detail = `the client left a message unread for ${stalledReaderMs} ms (grpc.stalled.reader.ms)`;
@@ -71,7 +70,8 @@ export class UnsentMessages {
 export class SendQueue {
   readonly call: SendingCall;
   readonly #all: UnsentMessages;
-  readonly #messages: UnsentMessage[] = [];
+  /** Of its messages among all, the oldest first. */
+  readonly #slots: number[] = [];
   readonly #backlog: Backlog;
   #isClosed = false;
   #onLeft: (() => void) | undefined;
@@ -97,9 +97,7 @@ export class SendQueue {
       send(this.#left);
       return;
     }
-    const message = { sendQueue: this, bytes, tick: this.#all.ticks };
-    this.#messages.push(message);
-    this.#all.messages.add(message);
+    this.#slots.push(this.#all.messages.add({ sendQueue: this, bytes, tick: this.#all.ticks }));
     this.#backlog.add(bytes);
     send(this.#left);
     this.#backlog.enforce();
@@ -114,7 +112,7 @@ export class SendQueue {
   /** Gives back the memory of all messages that have not left. */
   close(): void {
     this.#isClosed = true;
-    for (const message of this.#messages.splice(0)) this.#all.messages.delete(message);
+    for (const slot of this.#slots.splice(0)) this.#all.messages.remove(slot);
     this.#backlog.close();
     this.#tellLeft();
   }
@@ -127,9 +125,8 @@ export class SendQueue {
 
   readonly #left = (): void => {
     // The queue is empty if `close` came first.
-    const message = this.#messages.shift();
-    if (message !== undefined) this.#all.messages.delete(message);
-    this.#backlog.add(-(message?.bytes ?? 0));
+    const slot = this.#slots.shift();
+    if (slot !== undefined) this.#backlog.add(-this.#all.messages.remove(slot)!.bytes);
     this.#tellLeft();
   };
 }

@@ -1,4 +1,7 @@
-import { afterEach, describe, expect, test } from 'vitest';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
 import { GrpcTransport } from '../../../../../src/base/rpc/grpc/grpc-transport.ts';
 import { callContract } from '../call-contract.ts';
 import { streamContract } from '../stream-contract.ts';
@@ -13,6 +16,28 @@ describe('the gRPC transport', () => {
 });
 
 afterEach(closeOpened);
+
+test('a closed HTTP/2 stream does not keep its call in memory', async () => {
+  setFlagsFromString('--expose-gc');
+  const gc = runInNewContext('gc');
+  const kept = [];
+  const keep = ({ stream }) => kept.push(stream);
+  subscribe('http2.server.stream.created', keep);
+  onTestFinished(() => void unsubscribe('http2.server.stream.created', keep));
+  const { connect, streams } = await openGrpc();
+  connect().stream(STREAM, new Recorder());
+  await until(() => streams.length > 0);
+  streams[0].stream.end();
+  await streams[0].closed();
+  const call = new WeakRef(streams.pop().stream);
+  await expect
+    .poll(() => {
+      gc();
+      return call.deref() !== undefined;
+    })
+    .toBe(false);
+  expect(kept).toHaveLength(1);
+});
 
 describe('addresses', () => {
   test('may be IPv6, for listening, connecting and as the peer', async () => {

@@ -20,6 +20,7 @@ const BOUNDS: readonly (readonly ['node' | 'client' | 'both', Way, number, Way])
   ['client', 'send-json by varve-command', 2, 'send-lines by varve'],
   ['client', 'consume by varve-command', 1.1, 'read by varve-command'],
   ['both', 'handle-list by varve', 1.5, 'handle by varve'],
+  ['both', 'handle-list-uncopied by varve', 1.5, 'handle by varve'],
   ['client', 'send-headers by varve', 2, 'send-padded by varve'],
   ['client', 'read-headers by varve', 1.3, 'read-padded by varve'],
   ['both', 'view by varve', 1.3, 'scan by varve'],

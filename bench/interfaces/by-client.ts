@@ -1,4 +1,5 @@
 import { pathToFileURL } from 'node:url';
+import type { EntityOptions } from '../../src/client/main.ts';
 import {
   LISTED_EVENTS,
   padded,
@@ -22,6 +23,14 @@ import {
   type Works,
   writeLines,
 } from './work.ts';
+
+/** The list keeps its length, so that all passes cost the same. */
+const LIST: EntityOptions<{ next: number; list: unknown[] }, unknown> = {
+  initial: { next: 0, list: [] },
+  apply(state, event) {
+    state.list[state.next++ % LISTED_EVENTS] = event;
+  },
+};
 
 export const byClient: Works<'varve'> = {
   send: (scene) => sendAll(scene, scene.items),
@@ -96,12 +105,10 @@ export const byClient: Works<'varve'> = {
         demand('events', (await Array.fromAsync(store.read(key))).length, EVENTS_OF_A_KEY);
       });
   },
-  handle: (scene) => handleCommands(scene, { count: 0 }, (state) => void state.count++),
-  'handle-list': (scene) =>
-    // The list keeps its length, so that all passes cost the same.
-    handleCommands(scene, { next: 0, list: [] as unknown[] }, (state, event) => {
-      state.list[state.next++ % LISTED_EVENTS] = event;
-    }),
+  handle: (scene) =>
+    handleCommands(scene, { initial: { count: 0 }, apply: (state) => void state.count++ }),
+  'handle-list': (scene) => handleCommands(scene, LIST),
+  'handle-list-uncopied': (scene) => handleCommands(scene, { ...LIST, copyState: false }),
   put({ client, topic, items }) {
     const table = client.table(topic);
     return () => manyAtATime(items, ({ key, value }) => table.put(key, value));
@@ -158,9 +165,8 @@ const readAll =
 
 function handleCommands<State>(
   { client, topic, items }: Scene,
-  initial: State,
-  apply: (state: State, event: unknown) => void,
+  options: EntityOptions<State, unknown>,
 ): Pass {
-  const entity = client.eventStore(topic, { value: 'json' }).entity({ initial, apply });
+  const entity = client.eventStore(topic, { value: 'json' }).entity(options);
   return () => oneAtATime(items, ({ json }) => entity.handle(items[0]!.key, () => [json]));
 }

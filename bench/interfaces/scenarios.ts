@@ -40,6 +40,7 @@ const WORKS = {
   load: ['load a key with 10 events, 64 at a time', 'key', CALLS],
   handle: ['one command after the other, on a counter', 'command', [CLIENT]],
   'handle-list': ['the same on a state that lists 10,000 events', 'command', [CLIENT]],
+  'handle-list-uncopied': ['that list with `copyState: false`', 'command', [CLIENT]],
   put: ['set a key of a table, 64 at a time', 'key', CALLS],
   get: ['get a key of a table, 64 at a time', 'key', CALLS],
   scan: ['read a whole table', 'record', [CLIENT]],

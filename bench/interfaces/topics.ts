@@ -38,15 +38,16 @@ export async function createTopic(scene: Scene): Promise<void> {
   const isOneOf = (...works: InterfaceWork[]): boolean => works.includes(work);
   const layout = { partitionCount: 3 };
   const send = sender(scene);
+  const hasCommands = work.startsWith('handle');
 
-  if (isOneOf('append', 'load', 'handle', 'handle-list')) {
+  if (hasCommands || isOneOf('append', 'load')) {
     await admin.createEventStore(name, layout);
     const append = (key: string, count: number): Promise<unknown> => {
       const events = items.slice(0, count).map(({ value }) => value);
       return client.eventStore(name).append(key, events, { expected: 'any' });
     };
     if (work === 'load') await manyAtATime(items, ({ key }) => append(key, EVENTS_OF_A_KEY));
-    if (isOneOf('handle', 'handle-list'))
+    if (hasCommands)
       for (let at = 0; at < LISTED_EVENTS; at += 500) await append(items[0]!.key, 500);
   } else if (isOneOf('put', 'get', 'scan', 'view')) {
     await admin.createTable(name, layout);

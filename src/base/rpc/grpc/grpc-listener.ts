@@ -290,7 +290,7 @@ class GrpcListener implements Listener {
     streamOf(call).once('close', () => {
       arrival.end();
       // Node's map of streams keeps a closed one until a full collection. It must not keep its call.
-      streamOf(call).removeAllListeners();
+      streamOf(call).removeAllListeners().on('error', ignore);
       unread.detach();
     });
     const write = (data: Buffer): Buffer[] => {
@@ -478,6 +478,8 @@ const both = (first: () => void, second: () => void) => (): void => {
   first();
   second();
 };
+
+const ignore = (): void => {};
 
 /** `varve.v1.LogService` of `/varve.v1.LogService/Produce`. */
 const serviceOf = (path: string): string => path.split('/')[1]!;

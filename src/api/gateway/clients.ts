@@ -1,5 +1,6 @@
 import type { Timer } from '../../base/env/ports.ts';
 import type { Caller } from '../../base/model/caller.ts';
+import { onBehalfOf } from '../../base/rpc/callers.ts';
 import type { Client } from '../../client/api/client.ts';
 import { partsOf } from '../../client/client.ts';
 import type { CallerClient, GatewayNode } from './call.ts';
@@ -32,8 +33,7 @@ export class Clients {
   }
 
   async use<T>(caller: Caller, work: (client: CallerClient) => Promise<T>): Promise<T> {
-    const { principal, host, clientId, isPolling, isRehearsal } = caller;
-    const key = JSON.stringify([principal, host, clientId, isPolling, isRehearsal]);
+    const key = onBehalfOf(caller);
     const entry = this.#current.get(key) ?? this.#add(key, caller);
     const release = this.#retain(entry);
     try {

@@ -38,7 +38,7 @@ export async function createTopic(scene: Scene): Promise<void> {
   const isOneOf = (...works: InterfaceWork[]): boolean => works.includes(work);
   const layout = { partitionCount: 3 };
   const send = sender(scene);
-  const hasCommands = work.startsWith('handle');
+  const hasCommands = isOneOf('handle', 'handle-list', 'handle-list-uncopied');
 
   if (hasCommands || isOneOf('append', 'load')) {
     await admin.createEventStore(name, layout);

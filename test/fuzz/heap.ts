@@ -1,12 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { CorruptError } from '../../src/base/codec/reader.ts';
 import { keyMethods } from '../../src/base/rpc/api/key-service.ts';
 import { fetchMethod, produceMethod } from '../../src/base/rpc/api/log-service.ts';
 import { MAX_ENTRIES } from '../../src/base/rpc/api/message-limits.ts';
 import { workMethod } from '../../src/base/rpc/api/queue-service.ts';
 import { adminMethods } from '../../src/base/rpc/api/services.ts';
+import { collectGarbage } from '../support/collect-garbage.ts';
 
 /**
  * How much memory a request takes when it is decoded, and nothing has yet said that it is taken:
@@ -173,9 +172,6 @@ async function measure(
   if (held === undefined) throw new Error(`${name}: nothing came of ${bytes.length} bytes`);
   return { name, wireBytes: bytes.length, heapBytes, isRefused };
 }
-
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc') as () => void;
 
 /** Bytes that the process holds after everything that can go has gone. */
 export async function settledHeap(): Promise<number> {

@@ -1,10 +1,9 @@
 import { createHook } from 'node:async_hooks';
 import { existsSync, readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { startBroker, type TestBroker } from '../../src/testing/main.ts';
+import { collectGarbage } from '../support/collect-garbage.ts';
 import { effort } from '../support/effort.ts';
 import { TemporaryFolder } from '../support/processes.ts';
 
@@ -76,8 +75,7 @@ const openFiles = (): number =>
 
 /** Bytes that are in use after a collection. */
 function heapBytes(): number {
-  setFlagsFromString('--expose-gc');
-  runInNewContext('gc')();
+  collectGarbage();
   return process.memoryUsage().heapUsed;
 }
 

@@ -1,21 +1,17 @@
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { expect, test, vi } from 'vitest';
 import { Errors } from '../../../../src/base/model/errors.ts';
 import { partitionForKey } from '../../../../src/client/main.ts';
 import { ProducerBatch } from '../../../../src/client/producer/producer-batch.ts';
 import { ProducerHosts } from '../../../../src/client/producer/producer-hosts.ts';
 import { anotherClient, clientWorld } from '../../../support/client-world.ts';
+import { collectGarbage } from '../../../support/collect-garbage.ts';
 import { numbers } from '../../../support/numbered-values.ts';
 import { recordingLogger } from '../../../support/recording-logger.ts';
-
-setFlagsFromString('--expose-gc');
-const gc = runInNewContext('gc');
 
 /** How many of these objects something still holds. */
 async function held(refs: WeakRef<object>[]): Promise<number> {
   await new Promise((resolve) => setTimeout(resolve));
-  gc();
+  collectGarbage();
   return refs.filter((ref) => ref.deref() !== undefined).length;
 }
 

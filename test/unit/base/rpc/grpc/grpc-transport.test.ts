@@ -1,8 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
 import { GrpcTransport } from '../../../../../src/base/rpc/grpc/grpc-transport.ts';
+import { collectGarbage } from '../../../../support/collect-garbage.ts';
 import { callContract } from '../call-contract.ts';
 import { streamContract } from '../stream-contract.ts';
 import { bytes, connectOptions, Recorder, STREAM, until } from '../transport-world.ts';
@@ -18,8 +17,6 @@ describe('the gRPC transport', () => {
 afterEach(closeOpened);
 
 test('a closed HTTP/2 stream does not keep its call in memory', async () => {
-  setFlagsFromString('--expose-gc');
-  const gc = runInNewContext('gc');
   const kept = [];
   const keep = ({ stream }) => kept.push(stream);
   subscribe('http2.server.stream.created', keep);
@@ -32,7 +29,7 @@ test('a closed HTTP/2 stream does not keep its call in memory', async () => {
   const call = new WeakRef(streams.pop().stream);
   await expect
     .poll(() => {
-      gc();
+      collectGarbage();
       return call.deref() !== undefined;
     })
     .toBe(false);

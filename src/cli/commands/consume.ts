@@ -94,7 +94,7 @@ async function copyShare(
   });
   try {
     // Leaving the loop does not mark its batch as processed, so the rest stays for the next member.
-    await print(topic, consumer.batches(), options, context, (last) => consumer.commit(last));
+    await print(topic, consumer.batches(), options, context, (last) => consumer.finish(last));
   } finally {
     await consumer.close();
   }
@@ -125,13 +125,16 @@ async function copyRecords(
   }
 }
 
-/** Writes each batch before it asks for the next. `atLimit` gets the last of `--max-records`. */
+/**
+ * Writes each batch before it asks for the next. A slow reader may take minutes for one, so after
+ * each chunk `onWritten` gets its last record, and a signal ends the loop.
+ */
 async function print(
   topic: string,
   batches: AsyncIterable<ConsumedBatch>,
   options: ConsumeOptions,
   context: CommandContext,
-  atLimit?: (last: RecordPlace) => Promise<void>,
+  onWritten?: (last: RecordPlace) => void,
 ): Promise<void> {
   const { untilEnd, maxRecords = Number.POSITIVE_INFINITY } = options;
   const output = new ChunkedOutput(context.output);
@@ -142,14 +145,17 @@ async function print(
     if (!untilEnd) waiting.begin();
     for await (const batch of batches) {
       const records = batch.records.slice(0, left);
+      const last = records.at(-1);
       for (const record of records) {
         noteSchemas(record);
         addLine(output, record, options);
-        if (output.isFull) await output.flush();
+        if (!output.isFull && record !== last) continue;
+        await output.flush();
+        onWritten?.(record);
+        context.signal.throwIfAborted();
       }
-      await output.flush();
       left -= records.length;
-      if (left === 0) return await atLimit?.(records.at(-1)!);
+      if (left === 0) return;
       if (!untilEnd) waiting.begin();
     }
   } finally {

@@ -1,8 +1,8 @@
 import { ByteWriter } from '../../base/codec/writer.ts';
 import type { Output } from './output.ts';
 
-/** The size at which the buffer counts as full. */
-const CHUNK_BYTES = 256 * 1024;
+/** A command notices a signal between two writes, so even a slow reader must soon have taken one. */
+const CHUNK_BYTES = 16 * 1024;
 
 /** Gathers small pieces into larger writes; what is left at the end is written by `flush`. */
 export class ChunkedOutput {

@@ -192,6 +192,25 @@ test('--group goes on where the group is, and what was printed is committed', as
   expect(seen.sort()).toEqual(['0/0', '0/1', '0/2', '1/0']);
 });
 
+test.each([
+  ['a signal', 130],
+  ['a closed pipe', 0],
+])('%s within a batch ends a member, which commits what it has written', async (what, code) => {
+  const topic = `long-${code}`;
+  await client.admin().createTopic({ name: topic, partitionCount: 1 });
+  await producer.sendBatch(Array.from({ length: 8_000 }, () => ({ topic, value: 'order-1234' })));
+  const controller = new AbortController();
+  const stdout = what === 'a signal' ? new Captured() : new BrokenPipe(1);
+  if (what === 'a signal')
+    stdout.once('written', () => controller.abort(new Interrupted('SIGINT')));
+  const args = ['consume', topic, '--group', topic];
+  const finished = await run(args, { stdout, signal: controller.signal });
+  const lines = finished.stdout.split('\n').length - 1;
+  const { partitions } = await client.admin().describeGroup(topic);
+  expect([finished.code, partitions[0].offset]).toEqual([code, lines]);
+  expect(lines).toBeLessThan(2_000);
+});
+
 test('a member that is stopped leaves its group, and one whose reader has gone commits nothing', async () => {
   const args = ['consume', 't', '--group', 'leaving'];
   expect((await run(args, { stdout: new BrokenPipe(0) })).code).toBe(0);

@@ -106,10 +106,15 @@ export function encoderOf(serialization: Serialization, what: string): Encoder {
   }
   if (serialization === 'json' || isPlainJson(serialization))
     return (value) => encodeUtf8(jsonText(value, what));
-  if (isSerializer(serialization)) return (value) => serialization.serialize(unfreed(value, what));
+  if (isSerializer(serialization))
+    return (value) => serialization.serialize(unshared(unfreed(value, what)));
   const textOf = schemaEncoder(schemaOf(serialization, what), Object(serialization)[STORE], what);
   return (value) => encodeUtf8(textOf(value));
 }
+
+/** An asynchronous serializer may still read bytes when their owner reuses or frees them. */
+const unshared = (value: unknown): unknown =>
+  value instanceof Uint8Array ? Uint8Array.prototype.slice.call(value) : value;
 
 /** A value that was lent and is freed looks empty, and would be stored so. */
 export function unfreed<T>(given: T, what: string): T {

@@ -53,8 +53,9 @@ export interface ConsumerOptions<
   readonly value?: V;
   /**
    * `true`: the bytes of a value are valid only until the loop asks for more, or the handler has
-   * finished. After that they may be empty. That saves a copy and much garbage collection. It
-   * changes nothing for values that are strings, JSON or of a schema.
+   * finished. That saves a copy and much garbage collection. After that their memory is freed, so
+   * await all I/O that uses them: a pending `write` or `gzip` can read other bytes or crash the
+   * process. It changes nothing for values that are strings, JSON or of a schema.
    */
   readonly lendValues?: boolean;
   /**

@@ -222,6 +222,18 @@ test('a freed value is refused, and not stored as an empty one', async () => {
   await expect(run(passedThrough)).rejects.toThrow('the bytes of the value are freed');
 });
 
+test('an asynchronous serializer has its bytes also after they were reused or freed', async () => {
+  const { client, run } = await groupWorld();
+  const late = { serialize: async (bytes) => Buffer.from(await bytes), deserialize: (all) => all };
+  const producer = client.producer({ value: late });
+  const value = MessageMemory.allocate(20_000);
+  const sent = [1, 2].map((n) => producer.send({ topic: 't', partition: 0, value: value.fill(n) }));
+  MessageMemory.of(value).release();
+  await run(Promise.all(sent));
+  const records = await run(Array.fromAsync(client.consumer({ topics: ['t'], until: 'end' })));
+  expect(records.map(({ value }) => value)).toEqual([1, 2].map((n) => Buffer.alloc(20_000, n)));
+});
+
 test('readers that keep values refuse `lendValues`, and all refuse what is no flag', async () => {
   const { client, join } = await groupWorld();
   const lends = { lendValues: true };

@@ -50,6 +50,8 @@ export class Segment {
   hasClaimedTimes = false;
   /** The largest timestamp of the first batch with records; -1 if there is none. */
   firstTimestampMs = -1;
+  /** The largest timestamp that retention has read from the files; -1 if it has not. */
+  retainedTimestampMs = -1;
   /** The derived state at the end of a closed segment, until it is saved. */
   snapshotAtEnd: Snapshot | null = null;
 

@@ -253,6 +253,7 @@ export class LogTrimmer {
     });
     segment.isFinished = false;
     segment.indexes = indexes;
+    segment.retainedTimestampMs = -1;
     // The files are written anew: after thinning they may have other entries, also before the end.
     segment.savedOffsetEntries = 0;
     segment.savedTimeEntries = 0;
@@ -407,9 +408,13 @@ export class LogTrimmer {
       // deletion the records are read, which needs a closed segment.
       if (claimedMs >= oldestMs || segment.indexes !== null) return Math.max(claimedMs, oldestMs);
     }
-    const known =
-      segment.indexes?.maxTimestampMs ??
-      (await readers.use(segment, intervalBytes, (open) => maxTimestampOf(open, segment)));
+    // Reading it at each check would keep the segment open. A deletion always reads it again.
+    if (segment.indexes === null && segment.retainedTimestampMs < Math.max(0, oldestMs)) {
+      segment.retainedTimestampMs = await readers.use(segment, intervalBytes, (open) =>
+        maxTimestampOf(open, segment),
+      );
+    }
+    const known = segment.indexes?.maxTimestampMs ?? segment.retainedTimestampMs;
     if (known >= 0) return known;
     const stat = await files.stat(segment.path('.log'));
     // While the file lacks the newest records, its time is not theirs. The segment counts as new.

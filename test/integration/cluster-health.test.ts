@@ -35,7 +35,7 @@ test('what a cluster lacks without one of its brokers is told everywhere', async
     expect.stringMatching(/^error: only 2 of 3 voters/),
     expect.stringMatching(/^warning: node 3 is out of service/),
     expect.stringMatching(/^warning: a single copy/),
-    'varve: of 4 partitions are 1 offline, 1 below-minimum, 2 under-replicated',
+    'varve: among 4 partitions: 1 offline, 1 below-minimum, 2 under-replicated',
   ]);
   const json = await cluster.try(1, 'cluster', 'health', '--json');
   expect(json.code).toBe(1);

@@ -99,7 +99,7 @@ const countOf = ({ ailing }: HealthFacts, ailment: Ailment): number =>
 
 function failureOf(facts: HealthFacts): string {
   const found = ailments.map((each) => `${countOf(facts, each)} ${each}`).join(', ');
-  const detail = `of ${facts.partitionCount} partitions are ${found}`;
+  const detail = `among ${facts.partitionCount} partitions: ${found}`;
   if (facts.survey.isStale)
     return `there is no controller (varve quorum describe); ${detail}; writes with acks=all wait in ${facts.blockedCount}`;
   return facts.ailing.length > 0 ? detail : 'the cluster is not healthy';

@@ -131,7 +131,8 @@ export function restart(firstAckMs: number, records: number, recordBytes: number
 
 /** The middle one; the upper of two. */
 export function median(values: readonly number[]): number {
-  const middle = values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)];
-  if (middle === undefined) throw new Error('there is nothing to take the median of');
-  return middle;
+  if (values.length === 0) throw new Error('there is nothing to take the median of');
+  const sorted = values.toSorted((a, b) => a - b);
+  const middle = (values.length - 1) / 2;
+  return (sorted[Math.floor(middle)]! + sorted[Math.ceil(middle)]!) / 2;
 }

@@ -17,6 +17,10 @@ describe('measurements', () => {
     expect(startup([30, 900, 20]).records).toBe(3);
   });
 
+  test('the median of two runs is their mean, and flatters neither', () => {
+    expect(startup([30, 20]).metrics[0].value).toBe(25);
+  });
+
   test('a restart is told in ms and by the size of the log', () => {
     expect(restart(1_500, 2 ** 19, 1_024).metrics).toEqual([
       { name: 'first_ack', value: 1_500, unit: 'ms' },

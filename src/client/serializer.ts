@@ -112,9 +112,14 @@ export function encoderOf(serialization: Serialization, what: string): Encoder {
   return (value) => encodeUtf8(textOf(value));
 }
 
-/** An asynchronous serializer may still read bytes when their owner reuses or frees them. */
-const unshared = (value: unknown): unknown =>
-  value instanceof Uint8Array ? Uint8Array.prototype.slice.call(value) : value;
+/**
+ * An asynchronous serializer may still read bytes when their owner reuses or frees them. The copy
+ * of another subclass would lack its fields.
+ */
+function unshared(value: unknown): unknown {
+  if (Buffer.isBuffer(value)) return Buffer.from(value);
+  return value instanceof Uint8Array && value.constructor === Uint8Array ? value.slice() : value;
+}
 
 /** A value that was lent and is freed looks empty, and would be stored so. */
 export function unfreed<T>(given: T, what: string): T {

@@ -9,7 +9,7 @@ import { isPromise } from '../is-promise.ts';
 import { observed } from '../opentelemetry.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import { serializationError } from '../serializer.ts';
-import { Append, checkedId, eventNames, outcomeUnknown, serialized } from './append.ts';
+import { Append, checkedId, eventNames, forLater, outcomeUnknown, serialized } from './append.ts';
 import { EntityStates, type Loaded } from './entity-states.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
@@ -73,10 +73,11 @@ export class Entity<State, KeyInput, EventInput, Event>
     checkedId(options.id);
     const { client, codec, name } = this.#topic;
     const encoded = codec.key(key);
+    const own = forLater(options);
     const handle = () =>
       client.run('write', `a command on ${name}`, options, (deadline) =>
         client.commandMutex.run([encoded.name], deadline, () =>
-          this.#handle(encoded, decide, options, deadline),
+          this.#handle(encoded, decide, own, deadline),
         ),
       );
     return await client.task(() => this.#observed({ operation: 'handle' }, handle));

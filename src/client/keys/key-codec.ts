@@ -5,7 +5,7 @@ import type { Serialization } from '../api/serialization.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import { stripsFields } from '../json-encoders.ts';
-import { headersOf } from '../producer/record-encoder.ts';
+import { copiedHeaders } from '../producer/record-encoder.ts';
 import {
   causeOf,
   type Decoder,
@@ -207,7 +207,7 @@ export const overridden = <Header extends { readonly key: string }>(
 
 function ownHeaders(given: ReturnType<EventHeaders<never>>): NewHeader[] {
   if (isPromise(given)) throw argumentError('`eventHeaders` must not be asynchronous');
-  return headersOf(given ?? []);
+  return copiedHeaders(given ?? []);
 }
 
 function checkedEventHeaders<Given>(given: Given): Given {

@@ -9,6 +9,9 @@ interface Copyable {
   readonly headers?: readonly NewHeader[] | undefined;
 }
 
+export const copyHeaders = (headers: readonly NewHeader[]): RecordHeader[] =>
+  headers.map(({ key, value }) => ({ key, value: value === null ? null : Buffer.from(value) }));
+
 /**
  * Copies the bytes of records that have to wait, as the application may use its own again. One
  * buffer that is sent many times without a change is copied once.
@@ -22,10 +25,7 @@ export class RecordCopies {
       ...record,
       key: key instanceof Uint8Array ? Buffer.from(key) : key,
       value: value instanceof Uint8Array ? this.#copyOf(value) : value,
-      headers: headers.map(({ key, value }) => ({
-        key,
-        value: value === null ? null : Buffer.from(value),
-      })),
+      headers: copyHeaders(headers),
     };
   }
 

@@ -1,4 +1,9 @@
-import { headerValueOf, type NewHeader, type NewRecord } from '../../core/records/record.ts';
+import {
+  headerValueOf,
+  type NewHeader,
+  type NewRecord,
+  type RecordHeader,
+} from '../../core/records/record.ts';
 import type { ProducerOptions } from '../api/producer.ts';
 import type { OutgoingHeader, ProducerRecord } from '../api/records.ts';
 import type { Serialization } from '../api/serialization.ts';
@@ -16,7 +21,7 @@ import {
 } from '../serializer.ts';
 import { TurnClock } from '../turn-clock.ts';
 import { ProducerBatch } from './producer-batch.ts';
-import type { RecordCopies } from './record-copies.ts';
+import { copyHeaders, type RecordCopies } from './record-copies.ts';
 
 export type AnyOutgoing = ProducerRecord<unknown, unknown>;
 export type Serializers = Pick<ProducerOptions<Serialization, Serialization>, 'key' | 'value'>;
@@ -38,6 +43,8 @@ export class RecordEncoder {
   readonly #copies: RecordCopies;
   readonly #encodeKey: Encoder;
   readonly #encodeValue: Encoder;
+  /** A serializer may write the value into the buffer that it has returned for the key. */
+  readonly #copiesKeys: boolean;
   readonly #maxRecordBytes: number;
 
   constructor(options: Serializers, maxRecordBytes: number, env: ClientEnv, copies: RecordCopies) {
@@ -46,6 +53,7 @@ export class RecordEncoder {
     this.#copies = copies;
     this.#encodeKey = encoderOf(options.key ?? 'bytes', 'key');
     this.#encodeValue = encoderOf(options.value ?? 'bytes', 'value');
+    this.#copiesKeys = typeof options.key === 'object';
     this.#maxRecordBytes = maxRecordBytes;
   }
 
@@ -98,7 +106,8 @@ export class RecordEncoder {
     } catch (error) {
       throw serializationError(error, cannotWrite(what, topic));
     }
-    if (bytes instanceof Uint8Array) return bytes;
+    if (bytes instanceof Uint8Array)
+      return this.#copiesKeys && what === 'key' ? Buffer.from(bytes) : bytes;
     if (isPromise(bytes)) return promisedBytes(bytes, cannotWrite(what, topic));
     throw new VarveError(
       'SERIALIZATION_FAILED',
@@ -187,6 +196,10 @@ export function headersOf(
   const values = given as Readonly<Record<string, unknown>>;
   return Object.keys(values).map((key) => headerOf(key, values[key]));
 }
+
+/** For a write that goes on after its call has returned, when the caller may reuse its bytes. */
+export const copiedHeaders = (given: Parameters<typeof headersOf>[0]): RecordHeader[] =>
+  copyHeaders(headersOf(given));
 
 function headerOf(key: unknown, value: unknown): NewHeader {
   if (typeof key === 'string') {

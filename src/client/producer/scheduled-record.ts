@@ -13,7 +13,7 @@ import type { ProducerRecord } from '../api/records.ts';
 import { argumentError } from '../errors.ts';
 import { andThen } from '../is-promise.ts';
 import { milliseconds, onlyKnown, text, wholeNumber } from '../options.ts';
-import { headersOf, wantedPartition } from './record-encoder.ts';
+import { copiedHeaders, wantedPartition } from './record-encoder.ts';
 
 const fields = {
   topic: true,
@@ -63,7 +63,7 @@ export function entryOf<K, V>(
     headers === undefined ? { topic, key, value } : { topic, key, value, headers },
   );
   // The trace of this call must not go on with every tick.
-  const own = repeat && headersOf(headers ?? []);
+  const own = repeat && copiedHeaders(headers ?? []);
   return andThen(encoded, (record) => ({
     id: id === undefined ? newId() : idOf(id),
     cancel: false,

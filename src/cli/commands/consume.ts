@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
 import type { Timer } from '../../base/env/ports.ts';
 import { SHOWING_RECORDS } from '../../client/consumer/consumer-options.ts';
-import type { Client, ConsumedBatch, RecordPlace } from '../../client/main.ts';
+import type { Client, ConsumedBatch, GroupConsumer } from '../../client/main.ts';
 import { addConnection, addLineFormat, type OptionsOf } from '../arguments/declare.ts';
 import { anyNumber, someText, startPosition, wholeNumber } from '../arguments/option-values.ts';
 import { clientPosition, START_POSITION_FORMS } from '../arguments/start-position.ts';
@@ -15,6 +15,8 @@ import { schemaNotices } from '../output/schema-notices.ts';
 import { tellOffline } from '../warnings/offline-notice.ts';
 
 const QUIET_MS = 1_000;
+/** A group cannot move a partition during a batch, so a member then gives back what is left. */
+const BATCH_MS = 1_000;
 
 function consumeCommand(program: Command) {
   const command = program
@@ -94,7 +96,7 @@ async function copyShare(
   });
   try {
     // Leaving the loop does not mark its batch as processed, so the rest stays for the next member.
-    await print(topic, consumer.batches(), options, context, (last) => consumer.finish(last));
+    await print(topic, consumer.batches(), options, context, consumer);
   } finally {
     await consumer.close();
   }
@@ -127,35 +129,40 @@ async function copyRecords(
 
 /**
  * Writes each batch before it asks for the next. A slow reader may take minutes for one, so after
- * each chunk `onWritten` gets its last record, and a signal ends the loop.
+ * each chunk a member marks its records as processed, and a signal ends the loop.
  */
 async function print(
   topic: string,
   batches: AsyncIterable<ConsumedBatch>,
   options: ConsumeOptions,
   context: CommandContext,
-  onWritten?: (last: RecordPlace) => void,
+  member?: GroupConsumer,
 ): Promise<void> {
   const { untilEnd, maxRecords = Number.POSITIVE_INFINITY } = options;
+  const { clock } = context.env;
   const output = new ChunkedOutput(context.output);
   const waiting = new WaitingNotice(topic, context);
   const noteSchemas = schemaNotices(context.errors);
   let left = maxRecords;
   try {
     if (!untilEnd) waiting.begin();
-    for await (const batch of batches) {
-      const records = batch.records.slice(0, left);
-      const last = records.at(-1);
-      for (const record of records) {
+    for await (const { records } of batches) {
+      const endMs = clock.monotonicMs() + BATCH_MS;
+      for (let at = 0; at < records.length; at++) {
+        const record = records[at]!;
+        const next = records[at + 1];
         noteSchemas(record);
         addLine(output, record, options);
-        if (!output.isFull && record !== last) continue;
+        if (--left > 0 && next !== undefined && !output.isFull) continue;
         await output.flush();
-        onWritten?.(record);
+        if (left === 0) return await member?.commit(record);
+        member?.finish(record);
         context.signal.throwIfAborted();
+        if (member !== undefined && next !== undefined && clock.monotonicMs() > endMs) {
+          member.giveUp(next);
+          break;
+        }
       }
-      left -= records.length;
-      if (left === 0) return;
       if (!untilEnd) waiting.begin();
     }
   } finally {

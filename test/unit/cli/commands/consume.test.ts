@@ -211,6 +211,23 @@ test.each([
   expect(lines).toBeLessThan(2_000);
 });
 
+test('a member with a slow reader gives back the rest of a batch, and no line repeats', async () => {
+  const topic = 'slow';
+  await client.admin().createTopic({ name: topic, partitionCount: 2 });
+  const lines = Array.from({ length: 8_000 }, (_, n) => `${n % 2}-order-${10_000 + n}`);
+  await producer.sendBatch(lines.map((value, n) => ({ topic, partition: n % 2, value })));
+  const stdout = new Captured();
+  stdout._write = (...args) => {
+    delete stdout._write;
+    setTimeout(() => stdout._write(...args), 1_100);
+  };
+  const args = ['consume', topic, '--group', topic, '--max-records', '8000'];
+  const finished = await run(args, { stdout, env: nodeEnv() });
+  expect(finished.stdout.trimEnd().split('\n').sort()).toEqual(lines.sort());
+  // The loop has gone back to its group, and so to the other partition.
+  expect(stdout.chunks[1][0]).not.toBe(stdout.chunks[0][0]);
+});
+
 test('a member that is stopped leaves its group, and one whose reader has gone commits nothing', async () => {
   const args = ['consume', 't', '--group', 'leaving'];
   expect((await run(args, { stdout: new BrokenPipe(0) })).code).toBe(0);

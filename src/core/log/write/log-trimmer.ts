@@ -207,10 +207,11 @@ export class LogTrimmer {
     try {
       for (const segment of [...state.segments]) {
         if (segment.isEmpty || segment.endOffset > highWatermark) break;
-        const maxTimestampMs =
-          limits.retentionMs < 0
-            ? -1
-            : await this.#maxTimestamp(segment, config.indexIntervalBytes, oldestMs);
+        const mayExpire =
+          limits.retentionMs >= 0 && arrivalBefore(state.arrivals, segment.endOffset) < oldestMs;
+        const maxTimestampMs = mayExpire
+          ? await this.#maxTimestamp(segment, config.indexIntervalBytes, oldestMs)
+          : -1;
         const arrivalMs = arrivalBefore(state.arrivals, segment.endOffset);
         const candidate = { sizeInBytes: segment.sizeInBytes, maxTimestampMs, arrivalMs };
         const reason = expiryOf(candidate, totalBytes, limits, nowMs ?? 0);

@@ -104,20 +104,23 @@ describe('reading a log', () => {
     expect(count.open).toBe(0);
   });
 
-  it('closes the oldest segment, although retention asks for its age', async () => {
-    world = new LogWorld(4);
-    world.config = { ...world.config, tailCacheBytes: 0, retentionCheckIntervalMs: 10_000 };
-    world.topicConfig = { ...world.topicConfig, segmentBytes: 100, retentionMs: 3_600_000 };
-    await world.start();
-    const count = countOpen(world.env.files);
-    for (let left = 3; left > 0; left--)
-      await world.appendDurably(makeBatch({ timestampMs: world.env.clock.wallMs() }));
-    await world.settle(60_000);
-    const { opened } = count;
-    await world.settle(60_000);
-    // The active segment stays open for writing.
-    expect(count).toEqual({ open: 1, opened });
-  });
+  it.each([0, 7_200_000])(
+    'closes the oldest segment, whose records came %d ms late',
+    async (ms) => {
+      world = new LogWorld(4);
+      world.config = { ...world.config, tailCacheBytes: 0, retentionCheckIntervalMs: 10_000 };
+      world.topicConfig = { ...world.topicConfig, segmentBytes: 100, retentionMs: 3_600_000 };
+      await world.start();
+      const count = countOpen(world.env.files);
+      for (let left = 3; left > 0; left--)
+        await world.appendDurably(makeBatch({ timestampMs: world.env.clock.wallMs() - ms }));
+      await world.settle(60_000);
+      const { opened } = count;
+      await world.settle(60_000);
+      // The active segment stays open for writing.
+      expect(count).toEqual({ open: 1, opened });
+    },
+  );
 
   it('is out of range before the start and after the end, and empty at the end', async () => {
     await fill(0);

@@ -129,7 +129,7 @@ export function restart(firstAckMs: number, records: number, recordBytes: number
   };
 }
 
-/** The middle one; the upper of two. */
+/** The middle one, or the mean of the two in the middle. */
 export function median(values: readonly number[]): number {
   if (values.length === 0) throw new Error('there is nothing to take the median of');
   const sorted = values.toSorted((a, b) => a - b);

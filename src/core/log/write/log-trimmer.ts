@@ -212,6 +212,7 @@ export class LogTrimmer {
         const maxTimestampMs = mayExpire
           ? await this.#maxTimestamp(segment, config.indexIntervalBytes, oldestMs)
           : -1;
+        // Asked again, as late records may have arrived meanwhile.
         const arrivalMs = arrivalBefore(state.arrivals, segment.endOffset);
         const candidate = { sizeInBytes: segment.sizeInBytes, maxTimestampMs, arrivalMs };
         const reason = expiryOf(candidate, totalBytes, limits, nowMs ?? 0);
